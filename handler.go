@@ -138,14 +138,14 @@ func newCall[I Intent](c core.Call) (Call[I], error) {
 
 // decodeIntentCached decodes the call's intent, and caches it in c.Kept so that a request decodes it only once.
 func decodeIntentCached[I Intent](c core.Call) (intent I, err error) {
-	if c.Kept != nil {
-		if cached, ok := (*c.Kept).(I); ok {
+	if c.PrecheckValue != nil {
+		if cached, ok := (*c.PrecheckValue).(I); ok {
 			return cached, nil
 		}
 	}
 	intent, err = decodeIntent[I](c.Operation.Intent)
-	if err == nil && c.Kept != nil {
-		*c.Kept = intent
+	if err == nil && c.PrecheckValue != nil {
+		*c.PrecheckValue = intent
 	}
 	return intent, err
 }

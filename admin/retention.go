@@ -34,7 +34,7 @@ func RetainKeys(ctx context.Context, s driver.Store, kind string, retention time
 	if err != nil {
 		return err
 	}
-	if retention != 0 && kinds[kind] == 0 && len(kinds) >= rules.MostRetentions {
+	if retention != 0 && kinds[kind] == 0 && len(kinds) >= rules.MaxKeyRetentions {
 		return driver.Errorf(driver.ErrInvalid,
 			"%d kinds already have their own retention period, which is the limit; remove one first", len(kinds))
 	}

@@ -172,7 +172,7 @@ func (d *Desk) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (Re
 }
 
 // toPerson returns c as a user with permission to decide requests. The approval rules still apply.
-func toPerson(c pawl.Caller) desk.Person { return desk.Person{Caller: driver.Caller(c), Answers: true} }
+func toPerson(c pawl.Caller) desk.User { return desk.User{Caller: driver.Caller(c), CanDecide: true} }
 
 func toReview(r desk.Review, err error) (Review, error) { return Review(r), err }
 

@@ -39,9 +39,9 @@ type Person struct {
 //
 // SetPeople returns ErrMisconfigured if a name is invalid, or if two users in a tenant have names that look alike.
 func (d *Desk) SetPeople(p People) error {
-	var list []desk.Listed
+	var list []desk.ListedUser
 	for _, person := range p.List {
-		list = append(list, desk.Listed(person))
+		list = append(list, desk.ListedUser(person))
 	}
 	people, err := desk.NewPeople(list, p.Roles)
 	if err != nil {

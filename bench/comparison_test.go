@@ -153,7 +153,7 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 			again.subjects = append(again.subjects, repeats(s, s.Name))
 		}
 	}
-	refused := onPostgres(tb, database(tb, server), pgstore.Options{}).Refused()
+	refused := onPostgres(tb, database(tb, server), pgstore.Options{}).Rejected()
 	again.subjects = append(again.subjects, repeats(refused, "Pawl, a retried rejection"), refused)
 
 	file, err := sqlitestore.Open(tb.Context(), filepath.Join(onDisk(tb), "pawl.db"), nil)
@@ -162,8 +162,8 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 	memory := on(tb, none, err)
 	return []*group{
 		whole, sameTransaction(tb, server), again, ways(tb, server),
-		{title: "SQLite", subjects: []*bench.Subject{twoStatementsOnSQLite(tb), sqlite.Keyed(), sqlite.Granted(), repeats(sqlite.Keyed(), "Pawl, a retry"), sqlite.Refused()}},
-		{title: "Memory", subjects: []*bench.Subject{memory.Keyed(), memory.Granted(), repeats(memory.Keyed(), "Pawl, a retry"), memory.Refused()}},
+		{title: "SQLite", subjects: []*bench.Subject{twoStatementsOnSQLite(tb), sqlite.Keyed(), sqlite.Granted(), repeats(sqlite.Keyed(), "Pawl, a retry"), sqlite.Rejected()}},
+		{title: "Memory", subjects: []*bench.Subject{memory.Keyed(), memory.Granted(), repeats(memory.Keyed(), "Pawl, a retry"), memory.Rejected()}},
 	}
 }
 

@@ -25,7 +25,7 @@ func (c *Client) Ask(ctx context.Context, r approvals.Request) (pawl.Grant, erro
 // Review returns an approval request. With the execute permission, callers see their own requests. With approve, they
 // also see the requests for their role, and with audit, all requests. See [approvals.Desk.Get].
 func (c *Client) Review(ctx context.Context, by pawl.Caller, id string) (approvals.Review, error) {
-	return c.server.Review(ctx, id, api.By(by).Caller)
+	return c.server.Review(ctx, id, api.FromCaller(by).Caller)
 }
 
 // List returns a page of approval requests, and the cursor of the next page. Visibility is the same as for
@@ -36,7 +36,7 @@ func (c *Client) List(
 	if f.Kinds != nil && len(f.Kinds) == 0 { // matches nothing, which a URL query can't express
 		return nil, "", nil
 	}
-	list, err := c.server.Reviews(ctx, f, api.By(by).Caller)
+	list, err := c.server.Reviews(ctx, f, api.FromCaller(by).Caller)
 	return list.Approvals, list.Next, err
 }
 
@@ -50,7 +50,7 @@ func (c *Client) Count(ctx context.Context, by pawl.Caller, f approvals.Filter) 
 	f.Order = approvals.ByExpiry // the server returns counts only for this order
 	f.Cursor = ""
 	f.Limit = 1
-	list, err := c.server.Reviews(ctx, f, api.By(by).Caller)
+	list, err := c.server.Reviews(ctx, f, api.FromCaller(by).Caller)
 	if list.Counts == nil {
 		return none, err
 	}
@@ -60,17 +60,17 @@ func (c *Client) Count(ctx context.Context, by pawl.Caller, f approvals.Filter) 
 // Approve records an approval, with why as its reason. seen is the Seen value of the review that the approver read, and
 // binds the approval to that content. Approve requires the approve permission. See [approvals.Desk.Approve].
 func (c *Client) Approve(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error) {
-	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(true), Why: why, From: api.By(by)})
+	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(true), Why: why, From: api.FromCaller(by)})
 }
 
 // Deny records a denial, which ends the request. Its arguments are those of [Client.Approve], and it requires the
 // approve permission. See [approvals.Desk.Deny].
 func (c *Client) Deny(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error) {
-	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(false), Why: why, From: api.By(by)})
+	return c.server.Answer(ctx, api.Answer{Seen: seen, Approve: new(false), Why: why, From: api.FromCaller(by)})
 }
 
 // Withdraw cancels the requester's own approval request. It requires the execute permission. See
 // [approvals.Desk.Withdraw].
 func (c *Client) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (approvals.Review, error) {
-	return c.server.Withdraw(ctx, api.Withdrawal{ID: id, Why: why, From: api.By(by)})
+	return c.server.Withdraw(ctx, api.Withdrawal{ID: id, Why: why, From: api.FromCaller(by)})
 }

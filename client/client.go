@@ -58,8 +58,8 @@ type Client struct {
 
 	omittedFields rules.OmittedFieldWarnings
 
-	recoverySlots  *core.Slots // limits concurrent recoveries for each kind
-	lookupThrottle core.Pace   // limits how often Recover looks up escalated operations
+	recoverySlots  *core.Slots         // limits concurrent recoveries for each kind
+	lookupThrottle core.LookupThrottle // limits how often Recover looks up escalated operations
 	delayedOwners  delayedOwners
 	activeReclaims atomic.Int32 // running calls of reclaimTask
 

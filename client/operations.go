@@ -50,7 +50,7 @@ func (c *Client) Revoke(ctx context.Context, grant pawl.SingleUse, r pawl.Revoca
 	if err != nil {
 		return err
 	}
-	return c.server.Revoke(ctx, api.Revocation{Under: under, Reason: r.Reason, From: api.By(by)})
+	return c.server.Revoke(ctx, api.Revocation{Under: under, Reason: r.Reason, From: api.FromCaller(by)})
 }
 
 // Execute performs an action at most once, and returns its operation. If the error is nil, the action happened.
@@ -75,7 +75,7 @@ func (c *Client) Status(ctx context.Context, r pawl.Request) (pawl.Operation, er
 // Wait is like [Client.Status], but polls until the outcome is known, ctx is done, or the client is closed.
 func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, err error) {
 	const pollTimeout = 30 * time.Second
-	backoff := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
+	backoff := wait.Backoff{First: remote.MinBackoff, Longest: remote.MaxBackoff}
 	for {
 		latest, latestErr := c.Status(ctx, r)
 		class := driver.ClassOf(latestErr)
@@ -89,7 +89,7 @@ func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, e
 			return op, err
 		}
 		if op.ID != "" {
-			polled, _ := c.server.Poll(ctx, op.ID, api.By(r.Caller).Caller, pollTimeout)
+			polled, _ := c.server.Poll(ctx, op.ID, api.FromCaller(r.Caller).Caller, pollTimeout)
 			if polled.ID != "" && driver.ClassOf(api.StatusError(polled.Operation)) != driver.ErrPending {
 				continue // fetch the outcome with Status, which also checks the intent
 			}
@@ -103,7 +103,7 @@ func (c *Client) Wait(ctx context.Context, r pawl.Request) (op pawl.Operation, e
 // Get returns the operation with this ID, if it belongs to caller. A nil error only means that the operation exists, so
 // check its Status.
 func (c *Client) Get(ctx context.Context, operationID string, caller pawl.Caller) (pawl.Operation, error) {
-	op, err := c.server.Get(ctx, operationID, api.By(caller).Caller)
+	op, err := c.server.Get(ctx, operationID, api.FromCaller(caller).Caller)
 	return op.Read(), err
 }
 
@@ -124,7 +124,7 @@ func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 		Intent:  intent,
 		For:     caller,
 		Outcome: api.OutcomeOf(core.Unseal(o.Outcome)),
-		From:    api.By(pawl.Caller{Principal: o.Source}),
+		From:    api.FromCaller(pawl.Caller{Principal: o.Source}),
 	})
 }
 

@@ -279,13 +279,13 @@ func (c *Client) runTask(
 		exec.resumeRecovery()
 	}
 	defer resumeRecovery()
-	backoff := wait.Backoff{First: remote.ShortestPause, Longest: remote.LongestPause}
+	backoff := wait.Backoff{First: remote.MinBackoff, Longest: remote.MaxBackoff}
 	owner := worker.Owner{
-		Backend: c.server,
-		Task:    t.body,
-		Holds:   mayHoldPermit,
+		Backend:       c.server,
+		Task:          t.body,
+		MayHoldPermit: mayHoldPermit,
 		// Repeat decides whether to retry a failed report or, if out is empty, a failed request for a permit.
-		Repeat: func(out api.Outcome, err error) bool {
+		WaitForRetry: func(out api.Outcome, err error) bool {
 			exec.respond(t.Operation, api.StatusError(t.Operation))
 			if driver.ClassOf(err) != driver.ErrUnavailable { // this error may persist, and must not block recovery
 				resumeRecovery()
@@ -297,10 +297,10 @@ func (c *Client) runTask(
 			}
 			return backoff.Sleep(c.background, nil) || out.Status != "" // after Close, an outcome gets one more retry
 		},
-		Tell: func(event string, elapsed time.Duration, err error) { c.emitEvent(ctx, event, t, elapsed, err) },
+		OnEvent: func(event string, elapsed time.Duration, err error) { c.emitEvent(ctx, event, t, elapsed, err) },
 	}
 	if h == nil {
-		return owner.GiveBack(ctx, "the program that started the operation has no handler for its kind")
+		return owner.ReportNotSent(ctx, "the program that started the operation has no handler for its kind")
 	}
 	if t.MayHaveBeenCalled { // reporting "not sent" can't rule out an earlier owner's call
 		resumeRecovery()
@@ -317,7 +317,7 @@ func (c *Client) runTask(
 // newAction adapts a handler's Perform and optional Find to package worker.
 func (c *Client) newAction(ctx context.Context, t Task, h core.Handler) worker.Action {
 	kindTimings := timingsOf(h)
-	action := worker.Action{Timeout: kindTimings.CallTimeout, Promise: h.Timings.Provider.Complete()}
+	action := worker.Action{Timeout: kindTimings.CallTimeout, Idempotent: h.Timings.Provider.Complete()}
 	action.Call = func(callCtx context.Context, limit time.Duration) api.Outcome {
 		watch := wait.Start()
 		out, err := h.Call(callCtx, t.call, limit)

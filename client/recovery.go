@@ -44,7 +44,7 @@ func (c *Client) runRecoveryLoop() {
 	wait.Sleep(c.background, recoveryInterval)
 	// Poll without retries, because a retry would skip the check of delayedOwners.
 	starter := c.newRecoveryStarter(c.background, c.server.PollTasksOnce, &running)
-	c.recoverySlots.Keep(c.background, recoveryInterval, c.kinds(), starter, func(err error) {
+	c.recoverySlots.RunFillLoop(c.background, recoveryInterval, c.kinds(), starter, func(err error) {
 		if err == nil {
 			backoff.Reset()
 			return
@@ -174,6 +174,6 @@ func (c *Client) observeLookup(
 	return c.server.Observe(ctx, operationID, api.Observation{
 		Intent:  api.Intent{Kind: observed.Kind, Details: []byte(observed.Details)},
 		Outcome: api.OutcomeOf(out),
-		From:    api.By(pawl.Caller{Principal: rules.SourceLookup}),
+		From:    api.FromCaller(pawl.Caller{Principal: rules.SourceLookup}),
 	})
 }

@@ -84,7 +84,8 @@ func (c *Client) RecoverTasks(ctx context.Context, kinds []string, limit int) ([
 type pollFunc func(context.Context, api.Recovery) ([]api.Task, error)
 
 func recoverTasks(ctx context.Context, poll pollFunc, kinds []string, limit int) ([]Task, error) {
-	taken, err := poll(ctx, api.Recovery{Kinds: kinds, Limit: limit, From: api.By(pawl.Caller{Principal: "recovery"})})
+	taken, err := poll(ctx,
+		api.Recovery{Kinds: kinds, Limit: limit, From: api.FromCaller(pawl.Caller{Principal: "recovery"})})
 	var tasks []Task
 	for _, body := range taken {
 		t, decodeErr := taskOf(body, nil)

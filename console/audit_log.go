@@ -51,7 +51,7 @@ func exportAuditLog(v *visit) error {
 	if err != nil {
 		return err
 	}
-	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (api.Written, error) {
+	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (api.ExportStats, error) {
 		return api.WriteAdminLogCSV(v.ctx, w, v.session.AdminLog, f)
 	})
 }

@@ -28,7 +28,7 @@ type column struct {
 }
 
 type block struct {
-	tab
+	chartSeries
 	Count     int
 	Y, Height float64
 }
@@ -87,22 +87,22 @@ func (c *chart) scale() int {
 	return top
 }
 
-// fill counts each series' times, which are keyed by its View, and lays out the bars.
-func (c *chart) fill(subject string, times map[string][]time.Time, series []tab) {
+// fill counts each series' times, which are keyed by its Key, and lays out the bars.
+func (c *chart) fill(subject string, times map[string][]time.Time, series []chartSeries) {
 	c.Subject = subject
 	for _, s := range series {
 		counts := make([]int, len(c.Columns))
-		for _, at := range times[s.View] {
+		for _, at := range times[s.Key] {
 			next := sort.Search(len(c.Columns), func(i int) bool { return c.Columns[i].From.After(at) })
 			if next > 0 {
 				counts[next-1]++
 			}
 		}
-		total := block{tab: s}
+		total := block{chartSeries: s}
 		for i, n := range counts {
 			total.Count += n
 			col := &c.Columns[i]
-			col.Blocks = append(col.Blocks, block{tab: s, Count: n})
+			col.Blocks = append(col.Blocks, block{chartSeries: s, Count: n})
 			col.Total += n
 			c.Total += n
 			c.Highest = max(c.Highest, col.Total)
@@ -125,3 +125,6 @@ func (c *chart) fill(subject string, times map[string][]time.Time, series []tab)
 		}
 	}
 }
+
+// A chartSeries is one color of a chart. Key selects its data and its style, and Name is its label.
+type chartSeries struct{ Key, Name string }

@@ -39,7 +39,7 @@ func renderID(length int, id string) template.HTML {
 // renderProse escapes free text that no software interprets, such as a reason. Each line gets its own direction.
 func renderProse(s string) template.HTML {
 	var lines []string
-	for line := range strings.SplitSeq(spelling.Prose(s), "\n") {
+	for line := range strings.SplitSeq(spelling.NormalizeWhitespace(s), "\n") {
 		lines = append(lines, string(renderBrief(len(line), line)))
 	}
 	return template.HTML(strings.Join(lines, "\n"))
@@ -47,7 +47,7 @@ func renderProse(s string) template.HTML {
 
 // renderBrief is like renderProse, but joins the lines and truncates the result to length characters.
 func renderBrief(length int, s string) template.HTML {
-	s = strings.ReplaceAll(spelling.Prose(s), "\n", " ")
+	s = strings.ReplaceAll(spelling.NormalizeWhitespace(s), "\n", " ")
 	if d := countDirections(s); d.right > d.left {
 		return isolateDirection("rtl", escapeAndMark(s, length, nil))
 	}

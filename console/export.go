@@ -50,9 +50,9 @@ func (d *download) flush() error {
 
 // sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
 // connection, so that the browser doesn't save a truncated file as if it were complete.
-func (v *visit) sendCSV(e api.Export, write func(io.Writer) (api.Written, error)) error {
+func (v *visit) sendCSV(e api.Export, write func(io.Writer) (api.ExportStats, error)) error {
 	d := &download{w: v.w, name: e.Of, coverage: v.session.Coverage(v.ctx, e)}
-	err := v.session.Export(v.ctx, e, "console", func() (api.Written, error) {
+	err := v.session.Export(v.ctx, e, "console", func() (api.ExportStats, error) {
 		written, err := write(d)
 		if err != nil {
 			return written, err
@@ -90,7 +90,7 @@ func exportOperations(v *visit) error {
 	e := api.ExportOfOperations(f)
 	e.For = q.Principal
 	e.Narrowed = q.Text != ""
-	return v.sendCSV(e, func(w io.Writer) (api.Written, error) {
+	return v.sendCSV(e, func(w io.Writer) (api.ExportStats, error) {
 		return api.WriteCSV(v.ctx, w, func(_ context.Context, f admin.Filter) (api.OperationList, error) {
 			return v.readExportPage(q, f)
 		}, f)
@@ -101,7 +101,7 @@ func exportOperations(v *visit) error {
 // Otherwise, it takes a search and one more read per matching operation.
 func (v *visit) readExportPage(q access.Query, f admin.Filter) (api.OperationList, error) {
 	if q.Text+q.Principal == "" &&
-		!slices.Contains([]string{access.NeedsPerson, access.InProgress, access.Disputed}, q.View) {
+		!slices.Contains([]string{access.NeedsOperator, access.InProgress, access.Disputed}, q.View) {
 		return v.session.Operations(v.ctx, f)
 	}
 	q.Cursor = f.Cursor
@@ -133,7 +133,7 @@ func exportRequests(v *visit) error {
 	e.For = q.Requester
 	e.Statuses = listOfNonEmpty(v.Value("view"))
 	e.Narrowed = q.Search != "" || q.Approver != ""
-	return v.sendCSV(e, func(w io.Writer) (api.Written, error) {
+	return v.sendCSV(e, func(w io.Writer) (api.ExportStats, error) {
 		return api.WriteReviewsCSV(w, f, func(page approvals.Filter) (api.ReviewList, error) {
 			q.Cursor = page.Cursor
 			q.Limit = page.Limit

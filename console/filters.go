@@ -37,7 +37,7 @@ func (v *visit) parseFilters() (q access.Query, err error) {
 	q = access.Query{
 		View: v.Value("view"), Text: v.Value("q"),
 		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
-		Further: v.Value("further") != "",
+		ExtendScan: v.Value("further") != "",
 	}
 	switch {
 	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxSearchBytes:

@@ -23,7 +23,7 @@ type healthPage struct {
 // OpenProblems returns the number of items that the page lists first.
 func (p healthPage) OpenProblems() int {
 	n := p.Problems + p.Warnings + len(p.Unsettled.Rejections)
-	counts := []int{p.Unsettled.NeedPerson, p.Disputed, len(p.NeverRan.Rows)}
+	counts := []int{p.Unsettled.NeedOperator, p.Disputed, len(p.NeverRan.Rows)}
 	if p.Backlog != nil {
 		counts = append(counts, p.Backlog.Undelivered, p.Backlog.Expiring)
 	}
@@ -50,11 +50,11 @@ func serveHealth(v *visit) (err error) {
 		return err
 	}
 	operations := newEvenChart(p.Since, p.Now, v.Zone)
-	operations.fill("Operations", p.Started, []tab{
-		{View: "succeeded", Name: "succeeded"},
-		{View: "failed", Name: "failed"},
-		{View: access.InProgress, Name: "in progress"},
-		{View: access.NeedsPerson, Name: "needs an operator"},
+	operations.fill("Operations", p.Started, []chartSeries{
+		{Key: "succeeded", Name: "succeeded"},
+		{Key: "failed", Name: "failed"},
+		{Key: access.InProgress, Name: "in progress"},
+		{Key: access.NeedsOperator, Name: "needs an operator"},
 	})
 	p.StartedCount = operations.Total
 	if p.Chart.Total == 0 {
@@ -69,14 +69,14 @@ func (p *healthPage) readApprovals(v *visit) (err error) {
 	if err != nil {
 		return err
 	}
-	if p.Approvals.Cut {
+	if p.Approvals.Truncated {
 		p.Chart = newEvenChart(p.Approvals.Since, p.Now, v.Zone)
 	}
-	var series []tab
+	var series []chartSeries
 	for _, name := range []string{access.AutoApproved, rules.RequestApproved, access.NeverRan, rules.RequestDenied} {
-		series = append(series, tab{View: name, Name: requestState(name).Word})
+		series = append(series, chartSeries{Key: name, Name: requestState(name).Word})
 	}
-	series = append(series, tab{View: rules.RequestExpired, Name: "expired undecided"})
+	series = append(series, chartSeries{Key: rules.RequestExpired, Name: "expired undecided"})
 	p.Chart.fill("Requests", p.Approvals.Submitted, series)
 	for _, r := range p.Approvals.OldestUnstarted {
 		p.Unstarted = append(p.Unstarted, requestView{Review: approvals.Review(r)})

@@ -17,7 +17,7 @@ type tab struct{ View, Name string }
 func operationTabs() []tab {
 	return []tab{
 		{"", "All"},
-		{access.NeedsPerson, "Needs an operator"},
+		{access.NeedsOperator, "Needs an operator"},
 		{access.InProgress, "In progress"},
 		{"succeeded", "Succeeded"},
 		{"failed", "Failed"},
@@ -28,7 +28,7 @@ func operationTabs() []tab {
 
 // A listPage is the data for one page of operations or unused grants.
 type listPage struct {
-	access.Found
+	access.SearchPage
 	Page      string // path of the list, relative to the console
 	Tabs      []tab
 	Unsettled access.Unsettled
@@ -54,7 +54,7 @@ func (v *visit) readList(page, view string) (p listPage, err error) {
 	}
 	q.View = cmp.Or(view, q.View)
 	p = listPage{Page: page, Filtered: q.Kind+q.Tenant+q.Principal+v.Value("from")+v.Value("to") != ""}
-	p.Found, err = v.session.Search(v.ctx, q)
+	p.SearchPage, err = v.session.Search(v.ctx, q)
 	p.Next, p.Rows = v.sealCursor(p.Next), append(p.Exact, p.Rows...)
 	for _, row := range p.Rows {
 		p.Kinds = append(p.Kinds, row.Intent.Kind)
@@ -62,7 +62,8 @@ func (v *visit) readList(page, view string) (p listPage, err error) {
 	slices.Sort(p.Kinds)
 	p.Kinds = slices.Compact(p.Kinds)
 	v.Now, v.Section, v.Live = p.Now, page,
-		q == access.Query{} || q == access.Query{View: access.NeedsPerson} || q == access.Query{View: access.InProgress}
+		q == access.Query{} || q == access.Query{View: access.NeedsOperator} ||
+			q == access.Query{View: access.InProgress}
 	return p, err
 }
 

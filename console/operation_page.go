@@ -15,18 +15,18 @@ import (
 
 // An operationPage is the data for the detail page of an operation or an unused grant, and for its forms.
 type operationPage struct {
-	access.Story // current state, history, and what this user can do
-	Timeline     timeline
-	Outcome      string // the outcome that the resolution form records
+	access.OperationDetail // current state, history, and what this user can do
+	Timeline               timeline
+	Outcome                string // the outcome that the resolution form records
 }
 
 func (v *visit) readOperation() (operationPage, error) {
-	s, err := v.session.Story(v.ctx, v.r.PathValue("id"))
+	s, err := v.session.OperationDetail(v.ctx, v.r.PathValue("id"))
 	v.Now, v.Section = s.Now, "operations"
 	if s.Status == 0 { // an unused grant has no operation, and so no status
 		v.Section = "grants"
 	}
-	return operationPage{Story: s, Outcome: v.r.PathValue("outcome")}, err
+	return operationPage{OperationDetail: s, Outcome: v.r.PathValue("outcome")}, err
 }
 
 func (v *visit) redirectToOperation(p operationPage) error {
@@ -46,7 +46,7 @@ func serveOperation(v *visit) error {
 	if r != nil && r.OperationID == p.ID.String() {
 		names = r.DisplayNames
 	}
-	p.Timeline = buildTimeline(p.Story, names, v.Zone)
+	p.Timeline = buildTimeline(p.OperationDetail, names, v.Zone)
 	v.Live = !p.Status.Settled() && v.Reloadable()
 	return v.render("operation", describeState(p.State).Headline, p)
 }

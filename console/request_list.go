@@ -28,12 +28,12 @@ func requestTabs() []tab {
 
 // A requestList is one page of approval requests, for the inbox or the Requests page.
 type requestList struct {
-	Page     string // path of the list, relative to the console
-	Tabs     []tab
-	Rows     []requestView
-	Next     string // encrypted cursor of the next page
-	Filtered bool
-	CutAt    time.Time // if not zero, the scan stopped among the requests from this time
+	Page        string // path of the list, relative to the console
+	Tabs        []tab
+	Rows        []requestView
+	Next        string // encrypted cursor of the next page
+	Filtered    bool
+	TruncatedAt time.Time // if not zero, the scan stopped among the requests from this time
 
 	Matching approvals.Counts // pending requests that match the search and filters
 	All      approvals.Counts // all pending requests that the user can read
@@ -132,7 +132,7 @@ func (v *visit) readRequests(page string, q access.RequestQuery) (l requestList,
 	if err != nil {
 		return l, err
 	}
-	list, cutAt, err := v.session.SearchRequests(v.ctx, q)
+	list, truncatedAt, err := v.session.SearchRequests(v.ctx, q)
 	if err != nil {
 		return l, err
 	}
@@ -141,7 +141,7 @@ func (v *visit) readRequests(page string, q access.RequestQuery) (l requestList,
 		return l, err
 	}
 	l.Next = v.sealCursor(list.Next)
-	l.CutAt = cutAt
+	l.TruncatedAt = truncatedAt
 	if list.Counts != nil {
 		l.Matching = *list.Counts
 	} else {

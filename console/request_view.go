@@ -70,7 +70,7 @@ func (r requestView) Answers() []admin.Event {
 // Deciders returns the principal who denied the request, or else those who approved it.
 func (r requestView) Deciders() (principals []string) {
 	for _, e := range r.Answers() {
-		if e.Outcome == rules.EntryNo {
+		if e.Outcome == rules.EntryDenial {
 			return []string{e.Source}
 		}
 		if e.Effect == "" && !slices.Contains(principals, e.Source) {

@@ -38,7 +38,7 @@ type phase struct {
 	X, Width   float64
 }
 
-func buildTimeline(s access.Story, names map[string]string, zone *time.Location) timeline {
+func buildTimeline(s access.OperationDetail, names map[string]string, zone *time.Location) timeline {
 	t := timeline{Steps: buildSteps(s.Events, names, zone)}
 	if s.Status != 0 {
 		t.Phases = buildPhases(s)
@@ -117,7 +117,7 @@ func describeEvent(e admin.Event) eventText {
 
 func describeDecision(e admin.Event) eventText {
 	l := eventText{e.Source, "approved this", e.Reason, ""}
-	if e.Outcome != rules.EntryYes {
+	if e.Outcome != rules.EntryApproval {
 		l.Text, l.Tone = "denied this", "end"
 	}
 	if e.Own {
@@ -180,7 +180,7 @@ func phaseAfter(e admin.Event) phase {
 
 // buildPhases lays out the phases to scale, up to the final outcome or the current time. Each phase gets at least
 // minWidth, so that it stays visible. It returns nil if there are fewer than two phases.
-func buildPhases(s access.Story) (phases []phase) {
+func buildPhases(s access.OperationDetail) (phases []phase) {
 	const minWidth = 1.0
 	end := cmp.Or(s.Operation.SettledAt, s.Now)
 	for _, e := range s.Events {

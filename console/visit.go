@@ -70,7 +70,7 @@ func (c *Console) authenticated(handle pageHandler, permission string) http.Hand
 		if err != nil {
 			return v.promptSignIn(err)
 		}
-		session, release := c.backend.Enter(v.w, v.credential, v.signIn.Token, permission)
+		session, release := c.backend.BeginRequest(v.w, v.credential, v.signIn.Token, permission)
 		defer release()
 		if v.session = session; session == nil {
 			v.w.Header().Set("Retry-After", "1")
@@ -82,7 +82,7 @@ func (c *Console) authenticated(handle pageHandler, permission string) http.Hand
 			return v.showNoPermissions()
 		}
 		if permission != "" && !v.May(permission) {
-			return session.Need(permission)
+			return session.Require(permission)
 		}
 		if v.r.Method == http.MethodPost {
 			return v.acceptForm(handle)
@@ -98,8 +98,9 @@ func (v *visit) Realm() string         { return v.console.realm }
 func (v *visit) SignedIn() bool        { return v.session != nil }
 func (v *visit) User() string          { return cmp.Or(v.credential.Caller.Principal, v.credential.Name) }
 func (v *visit) Tenant() string        { return v.credential.Caller.Tenant }
-func (v *visit) May(right string) bool { return v.session != nil && v.session.Need(right) == nil }
-func (v *visit) Reloadable() bool      { return v.r.Method == http.MethodGet && v.status == http.StatusOK }
+func (v *visit) May(right string) bool { return v.session != nil && v.session.Require(right) == nil }
+
+func (v *visit) Reloadable() bool { return v.r.Method == http.MethodGet && v.status == http.StatusOK }
 
 // DisplayName returns the signed-in user's display name from the user directory (approvals.People) or the identity
 // provider. It falls back to the principal.

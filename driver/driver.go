@@ -199,7 +199,7 @@ type NewOperation struct {
 	ExpiresAt  time.Time
 	Lease      time.Duration
 	CallWindow time.Duration
-	Permission bool
+	Permission bool // whether the new operation includes the first call permit
 
 	// Fence, if not zero, is the initial fencing token instead of 1. It is a random number below 2^52, which lets a
 	// process recognize its own row if the store's confirmation is lost. It is always zero in PerformTx, and for stores
@@ -230,7 +230,7 @@ type Revocation struct {
 	Reason    string
 }
 
-// Issuance is the input to [Store.Issue]. The grant's lifetime starts at the time of the write.
+// Issuance describes a grant for [Store.Issue] to create. The grant's lifetime starts at the time of the write.
 type Issuance struct {
 	StoreID  [16]byte
 	ID       OperationID

@@ -35,7 +35,7 @@ const (
 // BriefDetails is the maximum size, in bytes, of the intent details in a [Brief].
 const BriefDetails = 1024
 
-// Brief is the summary of an operation or a grant.
+// Brief is a summary of an operation or a grant, with only the fields that a search or a count needs.
 type Brief struct {
 	Position
 	Issuer, Name string // as in Use

@@ -97,7 +97,7 @@ func New(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Options) fu
 			return out
 		}
 		op, err := m.executeWithFallback(r, func() (driver.Operation, error) {
-			return m.gate.ExecuteHere(r.http.Context(), r.Request, m.timings, perform)
+			return m.gate.ExecuteInline(r.http.Context(), r.Request, m.timings, perform)
 		})
 		switch {
 		case r.response == nil: // the handler didn't run

@@ -23,7 +23,7 @@ func ExampleNew() {
 	if err != nil {
 		panic(err)
 	}
-	credential, err := authenticate(context.Background(), changed(nil)) // the token from the request's header
+	credential, err := authenticate(context.Background(), tokenWith(nil)) // the token from the request's header
 	fmt.Println(credential.Caller.Principal, credential.Caller.IdentityProvider, credential.Rights, err)
 	// Output: alice https://login.example/realms/main [execute] <nil>
 }

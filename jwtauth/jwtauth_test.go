@@ -86,8 +86,10 @@ func forge(id string, header, claims members) string {
 	return input + "." + base64.RawURLEncoding.EncodeToString(ed25519.Sign(testKey(id), []byte(input)))
 }
 
-// changed returns a good token with some claims changed.
-func changed(changes members) string { return forge("key-1", goodHeader(), goodClaims().with(changes)) }
+// tokenWith returns a good token with some claims changed.
+func tokenWith(changes members) string {
+	return forge("key-1", goodHeader(), goodClaims().with(changes))
+}
 
 func open(t *testing.T, p jwtauth.IdentityProvider) service.Authenticator {
 	t.Helper()
@@ -124,7 +126,7 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 	authenticate := open(t, jwtauth.IdentityProvider{
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
 	})
-	wantError(t, authenticate, changed(nil), "")
+	wantError(t, authenticate, tokenWith(nil), "")
 	now := time.Now().Unix()
 	for name, changes := range map[string]members{
 		"another audience": {"aud": "shop"},
@@ -139,19 +141,19 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 		"no user":          {"sub": nil},
 		"an empty user":    {"sub": ""},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(changes), driver.ErrRefused) })
+		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(changes), driver.ErrRefused) })
 	}
 	for name, changes := range map[string]members{
 		"small difference of clocks": {"iat": now + 20, "nbf": now + 20, "exp": now - 20}, "several audiences": {"aud": []string{"shop", "pawl"}},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(changes), "") })
+		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(changes), "") })
 	}
 	for name, changes := range map[string]members{
 		"expiry as text": {"exp": "never"},
 		"user as number": {"sub": 7},
 		"padding":        {"x": strings.Repeat("x", 256<<10)},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, authenticate, changed(changes), driver.ErrInvalid) })
+		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(changes), driver.ErrInvalid) })
 	}
 	for name, token := range map[string]string{
 		"empty": "", "another token": "alice-0123456789abcdef", "1 MB": strings.Repeat("a", 1<<20),
@@ -178,7 +180,7 @@ func TestForgedSignatures(t *testing.T) {
 	authenticate := open(t, jwtauth.IdentityProvider{
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
 	})
-	good := strings.Split(changed(nil), ".")
+	good := strings.Split(tokenWith(nil), ".")
 	withHeader := func(changes members) string { return forge("key-1", goodHeader().with(changes), goodClaims()) }
 	hs256 := goodHeader().with(members{"alg": "HS256"}).encode() + "." + goodClaims().encode()
 	mac := hmac.New(sha256.New, testKey("key-1").Public().(ed25519.PublicKey)) // the public key as the secret
@@ -288,7 +290,7 @@ func TestHeadersOfProviders(t *testing.T) {
 }
 
 func TestNestedClaims(t *testing.T) {
-	token := changed(members{
+	token := tokenWith(members{
 		"realm_access":    members{"roles": []string{"pawl:execute"}},
 		"resource_access": members{"pawl.example": members{"roles": []string{"pawl:issue"}}},
 		"kubernetes.io":   members{"namespace": "billing"},

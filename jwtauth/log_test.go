@@ -44,9 +44,9 @@ func TestRejectionReasonIsOnlyLogged(t *testing.T) {
 	defer api.Stop()
 	responses := map[string]bool{}
 	for why, token := range map[string]string{
-		`audience \"account\", not for \"pawl\"`: changed(members{"aud": "account"}),
-		`issuer \"elsewhere\"`:                   changed(members{"iss": "elsewhere"}),
-		"has expired":                            changed(members{"exp": 1}),
+		`audience \"account\", not for \"pawl\"`: tokenWith(members{"aud": "account"}),
+		`issuer \"elsewhere\"`:                   tokenWith(members{"iss": "elsewhere"}),
+		"has expired":                            tokenWith(members{"exp": 1}),
 		`no usable key \"key-3\"`:                signedBy("key-3"),
 		"has no kid":                             forge("key-1", goodHeader().with(members{"kid": nil}), goodClaims()),
 		"signature isn't from":                   forge("key-2", goodHeader(), goodClaims()),

@@ -106,8 +106,8 @@ func forge(id, header, claims string) string {
 	return input + "." + encode(string(ed25519.Sign(testKey(id), []byte(input))))
 }
 
-// changed returns a token of the other issuer with some claims changed.
-func changed(changes members) string {
+// tokenWith returns a token of the other issuer with some claims changed.
+func tokenWith(changes members) string {
 	return forge("key-1", goodHeader().with(nil), goodClaims().with(changes))
 }
 

@@ -13,7 +13,7 @@ import (
 // FuzzToken checks that a verifier accepts only the one token that the trusted key signed. It compares decoded parts,
 // because base64 decoding ignores line breaks and unused trailing bits.
 func FuzzToken(f *testing.F) {
-	genuine := changed(nil)
+	genuine := tokenWith(nil)
 	f.Add(genuine)
 	f.Add(forge("key-2", goodHeader().with(nil), goodClaims().with(nil)))
 	f.Add(encode(goodHeader().with(members{"alg": "none"})) + "." + encode(goodClaims().with(nil)) + ".")

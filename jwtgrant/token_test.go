@@ -17,8 +17,8 @@ import (
 // The tables below change one thing in a token that is accepted otherwise.
 func TestGoodToken(t *testing.T) {
 	v, _ := trusting(t, publicKey("key-1"))
-	wantGrant(t, v, changed(nil), goodGrant())
-	got, err := v.Read(changed(nil))
+	wantGrant(t, v, tokenWith(nil), goodGrant())
+	got, err := v.Read(tokenWith(nil))
 	if diff := cmp.Diff(goodGrant(), got); diff != "" || err != nil {
 		t.Errorf("Read differs (-want +got):\n%s, error %v", diff, err)
 	}
@@ -27,14 +27,14 @@ func TestGoodToken(t *testing.T) {
 func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 	v, _ := trusting(t, publicKey("key-1"))
 	for _, claim := range []string{"iss", "aud", "jti", "sub", "kind", "details", "iat", "exp"} {
-		t.Run("no "+claim, func(t *testing.T) { wantError(t, v, changed(members{claim: nil}), driver.ErrInvalid) })
+		t.Run("no "+claim, func(t *testing.T) { wantError(t, v, tokenWith(members{claim: nil}), driver.ErrInvalid) })
 	}
 	for _, exp := range []string{
 		"1125899906842624", "4611686018427387904", "9223372036854775808", "1e400", `"infinity"`, `"1772367300"`, "1772367300000",
 		"1772367300.5", "17723673e2", "0", "-1", "null", "1772366400", "1772366399",
 	} {
 		t.Run("exp "+exp, func(t *testing.T) {
-			wantError(t, v, changed(members{"exp": json.RawMessage(exp)}), driver.ErrInvalid)
+			wantError(t, v, tokenWith(members{"exp": json.RawMessage(exp)}), driver.ErrInvalid)
 		})
 	}
 	for name, changes := range map[string]members{
@@ -42,13 +42,13 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 		"iat in the year 1970": {"iat": 1},
 		"nbf after iat":        {"nbf": issuedAt + 1},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, v, changed(changes), driver.ErrInvalid) })
+		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrInvalid) })
 	}
 	// The store decides about these: only it knows the time [A4].
 	for name, changes := range map[string]members{
 		"nbf at iat": {"nbf": issuedAt}, "expired": {"iat": minUnixTime, "exp": minUnixTime + 1}, "iat in the future": {"iat": maxUnixTime - 1, "exp": maxUnixTime},
 	} {
-		if _, err := v.Verify(t.Context(), changed(changes)); err != nil {
+		if _, err := v.Verify(t.Context(), tokenWith(changes)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestInvalidClaims(t *testing.T) {
 		"C-B12 a member twice":       {"details": json.RawMessage(`{"amount":1,"amount":2}`)},
 		"details of more than 16 kB": {"details": members{"a": strings.Repeat("a", maxDetailsSize)}},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, v, changed(changes), driver.ErrInvalid) })
+		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrInvalid) })
 	}
 	twice := strings.Replace(goodClaims().with(nil), `"jti"`, `"jti":"ticket-41","jti"`, 1)
 	t.Run("a claim twice", func(t *testing.T) {
@@ -116,13 +116,13 @@ func TestInvalidClaims(t *testing.T) {
 	t.Run("255 bytes", func(t *testing.T) {
 		want := goodGrant()
 		want.ID = strings.Repeat("j", 255)
-		wantGrant(t, v, changed(members{"jti": want.ID}), want)
+		wantGrant(t, v, tokenWith(members{"jti": want.ID}), want)
 	})
 }
 
 func TestInvalidText(t *testing.T) {
 	v, _ := trusting(t, publicKey("key-1"))
-	good := changed(nil)
+	good := tokenWith(nil)
 	parts := strings.Split(good, ".")
 	for name, token := range map[string]string{
 		"empty": "", "one part": parts[0], "two parts": parts[0] + "." + parts[1], "four parts": good + ".",
@@ -142,8 +142,8 @@ func TestCase_CB10_OtherSpellings(t *testing.T) {
 		"order of the header":        forge("key-1", `{ "typ":"pawl-grant+jwt", "kid":"key-1", "alg":"EdDSA" }`, claims),
 		"order of the claims":        forge("key-1", goodHeader().with(nil), ` {"sub":"alice", `+strings.Replace(claims[1:], `"sub":"alice",`, "", 1)),
 		"escapes":                    forge("key-1", goodHeader().with(nil), strings.Replace(claims, `"jti":"t`, `"\u006ati":"\u0074`, 1)),
-		"the audience in a list":     changed(members{"aud": []string{realm}}),
-		"C-B11 order of the details": changed(members{"details": json.RawMessage(`{"amount":"\u003250.00", "account":"A-1187"}`)}),
+		"the audience in a list":     tokenWith(members{"aud": []string{realm}}),
+		"C-B11 order of the details": tokenWith(members{"details": json.RawMessage(`{"amount":"\u003250.00", "account":"A-1187"}`)}),
 	} {
 		t.Run(name, func(t *testing.T) { wantGrant(t, v, token, goodGrant()) })
 	}
@@ -155,10 +155,10 @@ func TestCase_CA5_SignedAgain(t *testing.T) {
 	v, _ := trusting(t, publicKey("key-1"))
 	later := goodGrant()
 	later.IssuedAt, later.ExpiresAt = later.IssuedAt.Add(10e9), later.ExpiresAt.Add(10e9)
-	wantGrant(t, v, changed(members{"iat": issuedAt + 10, "exp": issuedAt + 910}), later)
+	wantGrant(t, v, tokenWith(members{"iat": issuedAt + 10, "exp": issuedAt + 910}), later)
 	other := goodGrant()
 	other.Intent.Details = `{"account":"A-1187","amount":"999.00"}`
-	wantGrant(t, v, changed(members{"details": json.RawMessage(other.Intent.Details)}), other)
+	wantGrant(t, v, tokenWith(members{"details": json.RawMessage(other.Intent.Details)}), other)
 }
 
 // TestTokensOfAnotherLibrary verifies tokens of npm's jose.

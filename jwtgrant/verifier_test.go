@@ -37,7 +37,7 @@ func TestRealmAndIssuers(t *testing.T) {
 		"an unknown issuer":     {"iss": "https://other.example"},
 		"the realm as issuer":   {"iss": realm},
 	} {
-		t.Run(name, func(t *testing.T) { wantError(t, v, changed(changes), driver.ErrRefused) })
+		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrRefused) })
 	}
 	t.Run("an issuer signs for another one", func(t *testing.T) {
 		_, otherPath := trusting(t, publicKey("key-2"))
@@ -45,7 +45,7 @@ func TestRealmAndIssuers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantError(t, v, changed(members{"iss": "https://other.example"}), driver.ErrRefused)
+		wantError(t, v, tokenWith(members{"iss": "https://other.example"}), driver.ErrRefused)
 		wantError(t, v, forge("key-2", goodHeader().with(members{"kid": "key-2"}), goodClaims().with(nil)),
 			driver.ErrRefused)
 	})
@@ -56,7 +56,7 @@ func TestRealmAndIssuers(t *testing.T) {
 		}
 		want := goodGrant()
 		want.Issuer = realm
-		wantGrant(t, v, changed(members{"iss": realm}), want)
+		wantGrant(t, v, tokenWith(members{"iss": realm}), want)
 	})
 }
 
@@ -91,7 +91,7 @@ func TestNewVerifierRejectsInvalidSettings(t *testing.T) {
 func TestNilAndZeroValues(t *testing.T) {
 	calls := map[string]func() error{}
 	for name, v := range map[string]*Verifier{"nil verifier": nil, "zero verifier": {}} {
-		calls[name] = func() error { _, err := v.Verify(t.Context(), changed(nil)); return err }
+		calls[name] = func() error { _, err := v.Verify(t.Context(), tokenWith(nil)); return err }
 	}
 	for name, k := range map[string]*Keys{"nil keys": nil, "zero keys": {}} {
 		calls[name+" Sign"] = func() error { _, err := k.Sign(t.Context(), goodGrant()); return err }
@@ -150,14 +150,14 @@ func TestUnreadableKeys(t *testing.T) {
 	if err := os.Rename(path, path+".away"); err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, v, changed(nil), driver.ErrUnavailable)
-	if _, err := v.Verify(t.Context(), changed(nil)); strings.Contains(err.Error(), path) {
+	wantError(t, v, tokenWith(nil), driver.ErrUnavailable)
+	if _, err := v.Verify(t.Context(), tokenWith(nil)); strings.Contains(err.Error(), path) {
 		t.Errorf("the error shows the path: %v", err)
 	}
 	if err := os.Rename(path+".away", path); err != nil {
 		t.Fatal(err)
 	}
-	wantGrant(t, v, changed(nil), goodGrant())
+	wantGrant(t, v, tokenWith(nil), goodGrant())
 }
 
 func TestEd25519HasTwoNames(t *testing.T) {

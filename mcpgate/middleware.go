@@ -55,7 +55,7 @@ func (m *middleware) handle(ctx context.Context, method string, r mcp.Request) (
 	if err != nil {
 		return nil, err
 	}
-	return decode[mcp.ListToolsResult](m.holder.Listed(listed))
+	return decode[mcp.ListToolsResult](m.holder.RewriteToolList(listed))
 }
 
 // handleToolCall runs an exempt tool directly, and passes any other call to the holder. The holder may run the tool
@@ -65,7 +65,7 @@ func (m *middleware) handleToolCall(ctx context.Context, r *mcp.CallToolRequest)
 	server := func(callCtx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
 		return m.send(valuesContext{callCtx, values}, r.Session, r.Extra, method, params)
 	}
-	exempt, err := m.holder.Free(ctx, server, r.Params.Name)
+	exempt, err := m.holder.LookUpExempt(ctx, server, r.Params.Name)
 	if err != nil {
 		return nil, toSDKError(err)
 	}
@@ -76,7 +76,7 @@ func (m *middleware) handleToolCall(ctx context.Context, r *mcp.CallToolRequest)
 	if err != nil {
 		return nil, err
 	}
-	call := toolcall.Call{Params: toolcall.Members(params), Server: server, From: m.callerOf(r)}
+	call := toolcall.Call{Params: toolcall.Fields(params), Server: server, From: m.callerOf(r)}
 	if info := r.ClientInfo(); info != nil {
 		call.Client = toolcall.Client{Name: info.Name, Version: info.Version}
 	}
@@ -117,7 +117,7 @@ func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
 		if err != nil {
 			return nil, err
 		}
-		progress.Send(toolcall.Members(params))
+		progress.Send(toolcall.Fields(params))
 		return nil, nil
 	}
 }
@@ -154,7 +154,7 @@ func (m *middleware) callerOf(r *mcp.CallToolRequest) api.From {
 	} else if r.Extra != nil && r.Extra.TokenInfo != nil {
 		c.Principal = r.Extra.TokenInfo.UserID
 	}
-	return api.By(pawl.Caller{Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider})
+	return api.FromCaller(pawl.Caller{Principal: c.Principal, Tenant: c.Tenant, IdentityProvider: c.IdentityProvider})
 }
 
 // sendWithoutClient is the toolcall.Server for calls that another process received. Handlers expect a session, so it
@@ -181,8 +181,8 @@ func (m *middleware) sendWithoutClient(
 }
 
 // send passes a tools/list or tools/call request to the server's handler. A tool runs in its own goroutine, and send
-// returns a *toolcall.Late if ctx ends first. Otherwise, a handler that ignores its context would block its caller's
-// other calls.
+// returns a *toolcall.StillRunningError if ctx ends first. Otherwise, a handler that ignores its context would block
+// its caller's other calls.
 func (m *middleware) send(
 	ctx context.Context, s *mcp.ServerSession, extra *mcp.RequestExtra, method string, params toolcall.Object,
 ) (jsontext.Value, error) {
@@ -207,7 +207,7 @@ func (m *middleware) send(
 	case <-done:
 		return result, err
 	case <-ctx.Done():
-		return nil, &toolcall.Late{Wait: func(context.Context) (jsontext.Value, error) {
+		return nil, &toolcall.StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
 			<-done // ignore the context, so that Close waits for running handlers
 			return result, err
 		}}

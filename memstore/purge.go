@@ -65,7 +65,7 @@ func (s *Store) purgeAt(r *row) (time.Time, bool) {
 	}
 	retainedUntil := o.SettledAt.Add(t.RetainOperations)
 	if retention := s.retentions[o.Intent.Kind]; retention > 0 {
-		if early, ok := rules.ForgetAt(o, retention, t.PurgeMargin); ok && early.Before(retainedUntil) {
+		if early, ok := rules.KeyPurgeTime(o, retention, t.PurgeMargin); ok && early.Before(retainedUntil) {
 			return early, true
 		}
 	}

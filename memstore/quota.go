@@ -31,7 +31,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 // consumed within the last p.Period. A retry with the same ID within a minute reuses its slot, and restarts the slot's
 // period. It implements [driver.Counter], which lists the errors.
 func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
-	if err := rules.CheckPlace(p, s.identity.StoreID); err != nil {
+	if err := rules.CheckQuotaSlot(p, s.identity.StoreID); err != nil {
 		return false, err
 	}
 	now, err := s.lock(ctx, driver.ErrUnavailable)
@@ -40,12 +40,12 @@ func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 	}
 	defer s.mu.Unlock()
 	if s.quotas == nil {
-		return false, rules.NotCounting()
+		return false, rules.QuotasDisabledError()
 	}
 	slots := slices.DeleteFunc(s.quotas[p.Count], func(old quotaSlot) bool { return now.Sub(old.takenAt) >= p.Period })
 	s.quotas[p.Count] = slots
 	for i, old := range slots {
-		if old.id == p.ID && now.Sub(old.takenAt) < rules.SamePlaceWithin {
+		if old.id == p.ID && now.Sub(old.takenAt) < rules.SlotReuseWindow {
 			slots[i].takenAt = now
 			return true, nil
 		}

@@ -28,7 +28,7 @@ func (s *Store) Consider(
 			}
 			if step.MaxWaiting > 0 {
 				requester, mine.Until = &step.Request.For, v.now.Add(v.ahead+s.maxWriteDelay())
-				mine.Kind, mine.Rule = step.Request.Intent.Kind, rules.LastAskedRule(step.Request)
+				mine.Kind, mine.Rule = step.Request.Intent.Kind, rules.LastSubmissionRule(step.Request)
 				if others, err := s.addClaim(ctx, *requester, mine, *v); err != nil ||
 					others >= step.MaxWaiting { // [Q10]
 					return false, err

@@ -36,8 +36,9 @@ func indexes() []index {
 		{Name: "phases", Key: doc("phase", 1, "since", 1)},
 		partial("operations", createdAt, 1, "_id", 1),
 		{
-			Name:    operationActionIndex,
-			Key:     doc("operation.intent.details", "hashed", "operation.intent.kind", 1, "operation.caller.tenant", 1),
+			Name: operationActionIndex,
+			Key: doc("operation.intent.details", "hashed", "operation.intent.kind", 1, "operation.caller.tenant",
+				1),
 			Partial: doc(createdAt, doc("$gt", 0)),
 		},
 		partial("grants", issuedAt, 1, "_id", 1),

@@ -263,7 +263,7 @@ func classify(err error, class driver.Class) error {
 
 // wrapPartial classifies the error of a call that has already changed something. done describes that change.
 func wrapPartial(done string, err error) error {
-	return rules.After(done, classify(err, driver.ErrUnavailable))
+	return rules.WrapPartial(done, classify(err, driver.ErrUnavailable))
 }
 
 func misconfigured(format string, args ...any) error {

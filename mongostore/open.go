@@ -184,7 +184,7 @@ func (s *Store) prepare(ctx context.Context, migrate bool) (_ *deployment, err e
 	defer func() {
 		err = classify(err, driver.ErrUnavailable)
 		if done != nil {
-			err = rules.After("Pawl has "+strings.Join(done, ", and "), err)
+			err = rules.WrapPartial("Pawl has "+strings.Join(done, ", and "), err)
 		}
 	}()
 	d, r, err := s.examineAndLoad(ctx)

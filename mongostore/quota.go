@@ -28,7 +28,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 			return err
 		}
 		if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
-			s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+			s.options.Logger.InfoContext(ctx, rules.QuotasEnabledMessage, "realm", s.identity.Realm)
 		}
 		const done = "versions of Pawl without per_day and only_asker are locked out"
 		if err := s.drainWrites(ctx); err != nil {
@@ -45,7 +45,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 // TakePlace implements [driver.Counter]. It consumes one slot of an auto-approval quota, and returns false if
 // the quota is exhausted.
 func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
-	if err := rules.CheckPlace(p, s.identity.StoreID); err != nil {
+	if err := rules.CheckQuotaSlot(p, s.identity.StoreID); err != nil {
 		return false, err
 	}
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (bool, error) {
@@ -55,7 +55,7 @@ func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 				return false, err
 			}
 			if v.Format != quotaFormat {
-				return false, rules.NotCounting()
+				return false, rules.QuotasDisabledError()
 			}
 			taken, err := s.takeQuotaSlot(ctx, p, v)
 			if err != nil || taken {
@@ -102,7 +102,7 @@ func (s *Store) isQuotaFull(ctx context.Context, p driver.Place, v view) (bool, 
 func withQuotaSlots(p driver.Place, v view, expression bson.D) bson.D {
 	within := func(d time.Duration) bson.D { return doc("$gt", bson.A{"$$this.takenat", v.now.Add(-d)}) }
 	held := doc("$filter", doc("input", doc("$ifNull", bson.A{"$places", bson.A{}}), "cond", within(p.Period)))
-	isOwn := doc("$and", bson.A{doc("$eq", bson.A{"$$this.request", p.ID}), within(rules.SamePlaceWithin)})
+	isOwn := doc("$and", bson.A{doc("$eq", bson.A{"$$this.request", p.ID}), within(rules.SlotReuseWindow)})
 	own := doc("$filter", doc("input", "$$held", "cond", isOwn))
 	return doc("$let", doc("vars", doc("held", held),
 		"in", doc("$let", doc("vars", doc("own", own), "in", expression))))

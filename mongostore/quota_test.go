@@ -53,7 +53,7 @@ func largestCount(t *testing.T, uri string) {
 	ctx := t.Context()
 	must(t, s.RequireCounting(ctx))
 	id := doc("_id", "count 0000000000000000000000000000000000000000000000000000000000000000")
-	places := make(bson.A, rules.MostPlaces-1)
+	places := make(bson.A, rules.MaxQuotaSlots-1)
 	for i := range places {
 		places[i] = doc("request", driver.OperationID{}, "takenat", clock.Now())
 	}
@@ -62,11 +62,11 @@ func largestCount(t *testing.T, uri string) {
 	seal := v.seal()
 	stored := append(doc("places", places, "stamp", seal.Stamp, "from", seal.From, "until", seal.Until), id...)
 	must(t, errorOf(s.write(ctx, doc("insert", 0, "document", stored))))
-	equal(t, "the last place", takePlace(t, s, "last", rules.MostPlaces), true)
-	equal(t, "one more", takePlace(t, s, "more", rules.MostPlaces), false)
+	equal(t, "the last place", takePlace(t, s, "last", rules.MaxQuotaSlots), true)
+	equal(t, "one more", takePlace(t, s, "more", rules.MaxQuotaSlots), false)
 
 	clock.Advance(24 * time.Hour)
-	equal(t, "a place on the next day", takePlace(t, s, "next", rules.MostPlaces), true)
+	equal(t, "a place on the next day", takePlace(t, s, "next", rules.MaxQuotaSlots), true)
 	var kept struct{ Places bson.A }
 	must(t, s.db.Collection("pawl").FindOne(ctx, id).Decode(&kept))
 	equal(t, "the places in the document", len(kept.Places), 1)

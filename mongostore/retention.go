@@ -144,7 +144,7 @@ func (s *Store) sweepKind(ctx context.Context, v view, r *retention, limit int, 
 	}
 	var overdue []time.Duration // one value for each row, up to the first row that isn't due
 	for _, row := range rows {
-		at, ok := rules.ForgetAt(row.Operation, r.Length,
+		at, ok := rules.KeyPurgeTime(row.Operation, r.Length,
 			max(s.identity.Timings.PurgeMargin, s.maxWriteDelay())) // [P6]
 		if !ok || at.After(v.now) {
 			break

@@ -114,7 +114,7 @@ func (s *Store) updateSettingsAudited(
 // adoptTimings replaces the timings that all instances share.
 func (s *Store) adoptTimings(ctx context.Context) error {
 	// s.agreed can't be stale, because refreshSnapshot fails if the stored timings differ from it.
-	adoption := rules.Adoption{From: s.agreed, To: s.identity.Timings.Agreed()}
+	adoption := rules.TimingsChange{From: s.agreed, To: s.identity.Timings.Agreed()}
 	if maps.Equal(adoption.From, adoption.To) {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (s *Store) adoptTimings(ctx context.Context) error {
 	}
 	s.agreed = adoption.To
 	if epochMoved {
-		rules.TellShutOut(ctx, s.options.Logger, written.Epoch)
+		rules.WarnGrantCutoff(ctx, s.options.Logger, written.Epoch)
 	}
 	return wrapPartial("the timings are changed", s.awaitFormerAdmissions(ctx, adoption.From))
 }

@@ -110,7 +110,7 @@ func (s *Store) listRequests(ctx context.Context, q query) ([]driver.Known, erro
 	if !s.hasApprovalTables() {
 		return nil, nil
 	}
-	q.disable = enableSort
+	q.disabledSetting = sortSetting
 	return queryRows(ctx, s, q, func(c columns) driver.Known { return c.knownRequest() })
 }
 

@@ -39,7 +39,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 // disabled, it logs a warning and returns none.
 func (s *Store) auditStatements(ctx context.Context, v serverInfo, e driver.AdminEntry) []statement {
 	if err := v.checkCapability(capAdminLog); err != nil {
-		rules.TellUnrecorded(ctx, s.options.Logger, e, err)
+		rules.WarnAuditWriteFailed(ctx, s.options.Logger, e, err)
 		return nil
 	}
 	return []statement{{

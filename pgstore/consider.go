@@ -80,7 +80,9 @@ func (s *Store) considerWithLock(ctx context.Context, id driver.OperationID, dec
 func (s *Store) runConsiderTx(
 	ctx context.Context, sess session, id driver.OperationID, decide func(driver.Known) driver.Step,
 ) (none driver.Known, err error) {
-	writeSQL := []string{s.sql["put_request"], s.sql["put_grant"], s.sql["lock_requester"], s.sql["pending_of_requester"]}
+	writeSQL := []string{
+		s.sql["put_request"], s.sql["put_grant"], s.sql["lock_requester"], s.sql["pending_of_requester"],
+	}
 	if err := sess.prepareWrites(ctx, writeSQL); err != nil {
 		return none, err
 	}

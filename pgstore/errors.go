@@ -52,7 +52,7 @@ const rowSecurityAdvice = "as the tables' owner, run ALTER TABLE … DISABLE ROW
 // strayCharHint returns a suffix for an error message if name has a stray character, such as an invisible one.
 // Otherwise, it returns "". what is the phrase that refers to the name.
 func strayCharHint(what, name string) string {
-	if stray := spelling.Stray(name); stray != "" {
+	if stray := spelling.StrayChar(name); stray != "" {
 		return "; " + what + " has " + stray
 	}
 	return ""

@@ -10,10 +10,10 @@ import (
 
 // A query describes a read for queryRows.
 type query struct {
-	name     namedsql.Name // key of the statement in Store.sql
-	args     []any
-	workload workload
-	disable  string // a planner setting to turn off; optional
+	name            namedsql.Name // key of the statement in Store.sql
+	args            []any
+	workload        workload
+	disabledSetting string // a planner setting to turn off; optional
 
 	// A statement returns no rows if the session condition is false, so an empty result needs a second check.
 	// oftenEmpty sends that check in the same round trip.
@@ -23,11 +23,11 @@ type query struct {
 // The planner settings that some queries turn off.
 const (
 	// If the planner expects few rows, it reads all of them in order to sort them.
-	enableSort = "enable_sort"
+	sortSetting = "enable_sort"
 
 	// Only a plain index scan marks dead index entries. A bitmap scan of operations_unsettled would visit every
 	// operation that has settled since the last vacuum.
-	enableBitmapScan = "enable_bitmapscan"
+	bitmapScanSetting = "enable_bitmapscan"
 )
 
 // queryRows runs a query, and converts each row with scan. If the result is empty because the session condition
@@ -36,8 +36,8 @@ func queryRows[T any](ctx context.Context, s *Store, q query, scan func(c column
 	return withSessionAs(ctx, s, q.workload, driver.ErrUnavailable,
 		func(ctx context.Context, sess session) (items []T, err error) {
 			var stmts []statement
-			if q.disable != "" {
-				stmts = append(stmts, statement{sql: "SELECT set_config('" + q.disable + "', 'off', true)"})
+			if q.disabledSetting != "" {
+				stmts = append(stmts, statement{sql: "SELECT set_config('" + q.disabledSetting + "', 'off', true)"})
 			}
 			stmts = append(stmts, statement{
 				sql:     s.sql[q.name],
@@ -77,7 +77,7 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (driver.Page[dr
 		nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1,
 	}}
 	if rules.SelectsOnlyUnsettled(f) {
-		q.name, q.disable = "unsettled_operations", enableBitmapScan
+		q.name, q.disabledSetting = "unsettled_operations", bitmapScanSetting
 	}
 	rows, err := queryRows(ctx, s, q, func(c columns) driver.Operation { return c.operation() })
 	return driver.PageOf(rows, f.Limit, func(o driver.Operation) driver.Position {

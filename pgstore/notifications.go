@@ -69,7 +69,8 @@ func (s *Store) lockNotices(
 	events []string, due bool, limit int,
 ) (lock statement, found *[]driver.Notice, now *time.Time) {
 	found, now = &[]driver.Notice{}, &time.Time{}
-	return statement{sql: s.sql["lock_notifications"], args: []any{events, due, limit}, scanRow: scanColumns(func(c columns) {
+	args := []any{events, due, limit}
+	return statement{sql: s.sql["lock_notifications"], args: args, scanRow: scanColumns(func(c columns) {
 		*now = c.time()
 		*found = append(*found, driver.Notice{
 			Event:     c.text(),

@@ -27,7 +27,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 		return err
 	}
 	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
-		s.options.Logger.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+		s.options.Logger.InfoContext(ctx, rules.QuotasEnabledMessage, "realm", s.identity.Realm)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 // TakePlace consumes one slot of an auto-approval quota, and returns false if the quota is used up. It returns
 // ErrMisconfigured if [Store.RequireCounting] was never called on the store. It implements [driver.Counter].
 func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
-	if err := rules.CheckPlace(p, s.identity.StoreID); err != nil {
+	if err := rules.CheckQuotaSlot(p, s.identity.StoreID); err != nil {
 		return false, err
 	}
 	taken, err := s.takeQuotaSlot(ctx, p)
@@ -59,7 +59,7 @@ func (s *Store) takeQuotaSlot(ctx context.Context, p driver.Place) (bool, error)
 		counting, taken := false, false
 		take := statement{
 			sql:     s.sql["take_quota_slot"],
-			args:    []any{p.Count[:], [16]byte(p.ID), p.Most, p.Period, rules.SamePlaceWithin, countsVersion},
+			args:    []any{p.Count[:], [16]byte(p.ID), p.Most, p.Period, rules.SlotReuseWindow, countsVersion},
 			scanRow: scanColumns(func(c columns) { counting, taken = true, c.number() > 0 }),
 		}
 		err := sess.run(ctx, statement{sql: s.sql["lock_quota"], args: []any{p.Count[:]}}, take)
@@ -69,7 +69,7 @@ func (s *Store) takeQuotaSlot(ctx context.Context, p driver.Place) (bool, error)
 		if err := s.checkSession(ctx, sess); err != nil {
 			return false, err
 		}
-		return false, rules.NotCounting()
+		return false, rules.QuotasDisabledError()
 	})
 }
 

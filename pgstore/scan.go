@@ -14,9 +14,10 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) ([]driver.Brief, err
 	if err != nil {
 		return nil, err
 	}
-	q := query{name: "scan_" + namedsql.Name(scan.Of), workload: workloadList, disable: enableBitmapScan, args: []any{
+	q := query{name: "scan_" + namedsql.Name(scan.Of), workload: workloadList, disabledSetting: bitmapScanSetting}
+	q.args = []any{
 		nullTime(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit, driver.BriefDetails,
-	}}
+	}
 	return queryRows(ctx, s, q, func(c columns) driver.Brief {
 		return driver.Brief{
 			Position:  driver.Position{At: c.time(), ID: c.id()},

@@ -34,7 +34,7 @@ type serverInfo struct {
 	forbidden       []string // base tables that the role may not read or write
 	rowSecured      []string // base tables whose row-level security applies to the role
 	database        string
-	durable         bool // whether the operator declared durableStorageParam
+	skipsFsyncCheck bool // whether the operator declared durableStorageParam
 	pooled          bool // whether a connection pooler is in between
 
 	disabled map[string]string // maps each disabled capability to the reason
@@ -52,7 +52,7 @@ func (s *Store) readServerInfo(ctx context.Context, sess session) (v serverInfo,
 		},
 	})
 	// A pooler reports a process ID of its own when a client connects, which differs from the backend's.
-	v.pooled, v.durable = v.pid != sess.conn.PgConn().PID(), s.durable
+	v.pooled, v.skipsFsyncCheck = v.pid != sess.conn.PgConn().PID(), s.skipsFsyncCheck
 	v.findDisabled(s.capabilities)
 	if err == nil {
 		s.indexes.Store(new(v.indexes))
@@ -81,10 +81,10 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 	const notDurable = "%s is off, so a crash can lose used grants; turn it on in the server's settings, " +
 		"or if the storage keeps each commit without it, as Neon's does, add " + durableStorageParam +
 		"=true to the connection string"
-	problem(v.fsync != "on" && !v.durable, notDurable, "fsync")
-	problem(v.fullPages != "on" && !v.durable, notDurable, "full_page_writes")
+	problem(v.fsync != "on" && !v.skipsFsyncCheck, notDurable, "fsync")
+	problem(v.fullPages != "on" && !v.skipsFsyncCheck, notDurable, "full_page_writes")
 	// If the database's name has a stray character, the real store is probably in the database without it [A1].
-	stray := spelling.Stray(v.database)
+	stray := spelling.StrayChar(v.database)
 	problem(len(v.tables) == 0 && stray != "",
 		"the database's name %q has %s, and the database has no store; remove the character", v.database, stray)
 	problem(len(v.tables) == 0 && !v.canCreate,
@@ -126,12 +126,12 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 		fmt.Sprintf("ClockStepBound = %v: the largest step of the server's clock, also at a failover",
 			t.ClockStepBound),
 	}
-	if v.durable {
+	if v.skipsFsyncCheck {
 		f.Declared = append(f.Declared,
 			fmt.Sprintf("%s = true: the storage keeps each commit, with fsync %s and full_page_writes %s",
 				durableStorageParam, v.fsync, v.fullPages))
 	}
-	if stray := spelling.Stray(v.database); stray != "" {
+	if stray := spelling.StrayChar(v.database); stray != "" {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("the database's name %q has %s; "+
 			"check that no application uses a second store under the name without it", v.database, stray))
 	}

@@ -130,7 +130,7 @@ func (s *Store) setStatement(list []setting, local bool) statement {
 // strings.
 func (s *Store) initSettings(ctx context.Context, sess session) error {
 	s.settings = pawlSettings(s.server.version, s.identity.Timings.AdmissionBound)
-	if s.durable {
+	if s.skipsFsyncCheck {
 		s.settings = slices.DeleteFunc(s.settings, func(p setting) bool {
 			return p.name == "fsync" || p.name == "full_page_writes"
 		})
@@ -233,7 +233,7 @@ func (s *Store) buildSessionCondition() (settings, session string) {
 	return "ARRAY[" + strings.Join(all, ", ") + "]::text[]",
 		fmt.Sprintf("m.store_id = '%x' AND m.revision - m.version = %d AND m.version <= %d "+
 			"AND ARRAY[%s]::text[] = ARRAY[%s]::text[]",
-			s.identity.StoreID, s.revisionOffset, newest, strings.Join(read, ", "), strings.Join(want, ", "))
+			s.identity.StoreID, s.settingsRevision, newest, strings.Join(read, ", "), strings.Join(want, ", "))
 }
 
 // checkSession determines whether a statement returned no rows because the session condition is false, and if
@@ -257,7 +257,7 @@ func (s *Store) checkSession(ctx context.Context, sess session) error {
 			"correct it, or restart to use the other store", id, uuid.UUID(s.identity.StoreID))
 	case s.checkVersion(s.assumedServerInfo(), version) != nil:
 		return s.checkVersion(s.assumedServerInfo(), version)
-	case revision-version != s.revisionOffset:
+	case revision-version != s.settingsRevision:
 		return misconfigured("the store's timings or replication setting changed; restart this instance")
 	}
 	var problems []string

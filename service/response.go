@@ -96,7 +96,7 @@ func clientMessage(w http.ResponseWriter, err error) string {
 // the same reason as a nonexistent grant, so that the response doesn't reveal that it exists [S1].
 func reasonForCaller(err error) string {
 	if other, ok := errors.AsType[rules.OtherCaller](err); ok && driver.ReasonOf(err) == rules.ReasonCaller {
-		err = other.Refusal
+		err = other.Rejection
 	}
 	reason := driver.ReasonOf(err)
 	if reason == string(driver.ClassOf(err)) {

@@ -9,19 +9,19 @@ import (
 
 // A sharedBackend gives the console an API's authentication, rate limits, and store access. API embeds it as a
 // core.Sealed value, which only Pawl's own packages can unwrap, so it isn't part of the public interface.
-type sharedBackend = core.Sealed[access.Entrance[Credential]]
+type sharedBackend = core.Sealed[access.ConsoleBackend[Credential]]
 
 func (a *API) newSharedBackend() sharedBackend {
-	return core.Seal(access.Entrance[Credential]{
+	return core.Seal(access.ConsoleBackend[Credential]{
 		Gates:        a.gates,
 		Log:          a.log,
 		Authenticate: a.authenticate,
 		Convert:      Credential.toAccess,
-		Enter:        a.openSession,
+		BeginRequest: a.openSession,
 	})
 }
 
-// openSession implements access.Entrance.Enter.
+// openSession implements access.ConsoleBackend.Enter.
 func (a *API) openSession(
 	w http.ResponseWriter, c Credential, token, right string,
 ) (s *access.Session, release func()) {

@@ -46,7 +46,7 @@ func (t *txn) writeAuditEntry(e driver.AdminEntry, log *slog.Logger) error {
 		return err
 	}
 	if !has {
-		rules.TellUnrecorded(t.ctx, log, e, adminLogCapability().disabledError())
+		rules.WarnAuditWriteFailed(t.ctx, log, e, adminLogCapability().disabledError())
 		return nil
 	}
 	_, err = t.write("insert_admin_entry",

@@ -57,7 +57,8 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		return found, end, nil
 	}
 	hashes := jsonList(t.actionHashes(p.Tenants, p.Kinds, p.Details))
-	if err := match("match_indexed_"+namedsql.Name(p.Of), since, min(scanFrom, before), hashes, int64(p.Limit)); err != nil {
+	if err := match("match_indexed_"+namedsql.Name(p.Of), since, min(scanFrom, before), hashes,
+		int64(p.Limit)); err != nil {
 		return nil, end, err
 	}
 	if len(found) >= p.Limit { // too many for one call, and only a scan finds the newest ones

@@ -48,7 +48,7 @@ func resolvePath(path string) (string, error) {
 	}
 	if err != nil {
 		for name := range strings.SplitSeq(path, string(filepath.Separator)) {
-			if stray := spelling.Stray(name); stray != "" {
+			if stray := spelling.StrayChar(name); stray != "" {
 				err = fmt.Errorf("%w; %q has %s", err, name, stray)
 			}
 		}
@@ -64,7 +64,7 @@ func resolvePath(path string) (string, error) {
 // Pawl never trims such a character, because the real store's name might contain it.
 func describeNameTypo(path string) string {
 	name := filepath.Base(path)
-	if stray := spelling.Stray(name); stray != "" {
+	if stray := spelling.StrayChar(name); stray != "" {
 		return fmt.Sprintf("the file's name %q has %s", name, stray)
 	}
 	return ""

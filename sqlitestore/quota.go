@@ -31,7 +31,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 		return err
 	}
 	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
-		s.writer.log.InfoContext(ctx, rules.CountingIsOn, "realm", s.identity.Realm)
+		s.writer.log.InfoContext(ctx, rules.QuotasEnabledMessage, "realm", s.identity.Realm)
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 // the quota is exhausted.
 func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 	return write(ctx, s, driver.ErrUnavailable, func(t *txn) (bool, error) {
-		if err := rules.CheckPlace(p, t.identity.StoreID); err != nil {
+		if err := rules.CheckQuotaSlot(p, t.identity.StoreID); err != nil {
 			return false, err
 		}
 		if err := t.requireCapability(quotasCapability()); err != nil {
 			return false, err
 		}
 		if t.schemaVersion < quotasVersion {
-			return false, rules.NotCounting()
+			return false, rules.QuotasDisabledError()
 		}
 		return t.takeQuotaSlot(p)
 	})
@@ -60,7 +60,7 @@ func (t *txn) takeQuotaSlot(p driver.Place) (bool, error) {
 		return false, err
 	}
 	renewed, err := t.write("renew_quota_slot",
-		p.Count[:], p.ID[:], micros(t.now), micros(t.now.Add(-rules.SamePlaceWithin)))
+		p.Count[:], p.ID[:], micros(t.now), micros(t.now.Add(-rules.SlotReuseWindow)))
 	if err != nil || renewed > 0 {
 		return renewed > 0, err
 	}

@@ -134,7 +134,7 @@ func checkQuotaLimitCanChange(f *fixture) {
 	f.wantClaims("with a limit of 3", 3, "abcd", "abc")
 	f.wantClaims("with a limit of 1", 1, "ea", "a")
 	f.wantClaims("with a limit of 4", 4, "fg", "f")
-	f.wantClaims("with the maximum limit", rules.MostPlaces, "h", "h")
+	f.wantClaims("with the maximum limit", rules.MaxQuotaSlots, "h", "h")
 }
 
 func checkRejectedClaimUsesNoSlot(f *fixture) {
@@ -151,7 +151,7 @@ func checkRejectedClaimUsesNoSlot(f *fixture) {
 	f.enableQuotas()
 	wantRejected("for another store", driver.ErrMisconfigured, func(p *driver.Place) { p.StoreID[0]++ })
 	wantRejected("without places", driver.ErrInvalid, func(p *driver.Place) { p.Most = 0 })
-	wantRejected("with too many places", driver.ErrInvalid, func(p *driver.Place) { p.Most = rules.MostPlaces + 1 })
+	wantRejected("with too many places", driver.ErrInvalid, func(p *driver.Place) { p.Most = rules.MaxQuotaSlots + 1 })
 	wantRejected("without a period", driver.ErrInvalid, func(p *driver.Place) { p.Period = 0 })
 	f.wantClaims("afterwards", 1, "ab", "a")
 }
@@ -186,7 +186,7 @@ func checkPendingLimitPerRule(f *fixture) { // [Q10]
 			s.MaxWaiting, s.Request.Intent.Kind = limit, kind
 			s.Request.Log = append(s.Request.Log,
 				driver.RequestEntry{At: known.Now, Type: rules.EntryAsked, Why: "\x00", Rule: kind + rule},
-				driver.RequestEntry{At: known.Now, Type: rules.EntryYes, Rule: "the rule of an answer"})
+				driver.RequestEntry{At: known.Now, Type: rules.EntryApproval, Rule: "the rule of an answer"})
 		}
 	}
 	const small, large = " up to 20.00 USD: 1 person", `: 2 people with the role "é<$>"`
@@ -209,9 +209,9 @@ func checkDecisionKeepsApproverIdentity(f *fixture) {
 	f.counter(0)
 	f.requireApproval()
 	log := []driver.RequestEntry{
-		{Type: rules.EntryYes},
-		{Type: rules.EntryYes, Subject: "248289761001", Tenant: new("Central")},
-		{Type: rules.EntryYes, Tenant: new("")},
+		{Type: rules.EntryApproval},
+		{Type: rules.EntryApproval, Subject: "248289761001", Tenant: new("Central")},
+		{Type: rules.EntryApproval, Tenant: new("")},
 	}
 	f.writeRequest(0, "r", func(s *driver.Step, _ driver.Known) { s.Request.Log = log })
 	f.wantEqual("the log", f.find(f.requestOp("r").ID).Request.Log, log)

@@ -129,9 +129,9 @@ var wrongStores = []wrong{
 	{"approvals: purges a request at its expiry", "r.request.AnswerBy.Add(t.RetainOperations)", "r.request.AnswerBy", "requests are erased"},
 
 	{"approvals: all rules share a limit", "&& rules.SameRule(q, step.Request)", "&& rules.SameRule(q, q)", "only the requests of one rule"},
-	{"approvals: a kind's rules share a limit", "&& LastAskedRule(a) == LastAskedRule(b)", "", "only the requests of one rule"},
-	{"approvals: the first rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[0].Rule == b.Log[0].Rule", "only the requests of one rule"},
-	{"approvals: an answer's rule counts", "LastAskedRule(a) == LastAskedRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
+	{"approvals: a kind's rules share a limit", "&& LastSubmissionRule(a) == LastSubmissionRule(b)", "", "only the requests of one rule"},
+	{"approvals: the first rule counts", "LastSubmissionRule(a) == LastSubmissionRule(b)", "a.Log[0].Rule == b.Log[0].Rule", "only the requests of one rule"},
+	{"approvals: an answer's rule counts", "LastSubmissionRule(a) == LastSubmissionRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
 
 	{"counts: counts, then writes", "s.quotas[p.Count] = append(", pause + "s.quotas[p.Count] = append(", "many callers take"},
 	{"counts: one place too many", "len(slots) >= p.Most", "len(slots) > p.Most", "many callers take"},
@@ -140,10 +140,10 @@ var wrongStores = []wrong{
 	{"counts: a place expires late", "now.Sub(old.takenAt) >= p.Period", "now.Sub(old.takenAt) > p.Period", "a place is free again"},
 	{"counts: all places expire at midnight", "now.Sub(old.takenAt) >= p.Period", "now.Day() != old.takenAt.Day()", "a place is free again"},
 	{"counts: a repeated ID takes a second place", "old.id == p.ID &&", "false &&", "a repeated ID"},
-	{"counts: an ID keeps its place all day", "&& now.Sub(old.takenAt) < rules.SamePlaceWithin", "", "a repeated ID"},
+	{"counts: an ID keeps its place all day", "&& now.Sub(old.takenAt) < rules.SlotReuseWindow", "", "a repeated ID"},
 	{"counts: a repeated ID keeps the old period", "slots[i].takenAt = now", "_ = i", "a repeated ID"},
 	{"counts: a smaller count forgets places", "] = slots", "] = slots[:min(p.Most, len(slots))]", "a count obeys"},
-	{"counts: beside older versions", "return false, rules.NotCounting()", "s.quotas = map[[32]byte][]quotaSlot{}", "a refused call takes"},
+	{"counts: beside older versions", "return false, rules.QuotasDisabledError()", "s.quotas = map[[32]byte][]quotaSlot{}", "a refused call takes"},
 	{"counts: counts for another store ID", "case p.StoreID != storeID:", "case false:", "a refused call takes"},
 	{"counts: each start empties the counts", "if s.quotas == nil {\n\t\ts.quotas =", "{\n\t\ts.quotas =", "places remain"},
 
@@ -193,7 +193,7 @@ const importedSource = `package memstore
 
 import "github.com/pawl-go/pawl/internal/rules"
 
-var LastAskedRule = rules.LastAskedRule
+var LastSubmissionRule = rules.LastSubmissionRule
 `
 
 // overlay writes the wrong stores to dir, each with its copy of memstore's test, and returns the name of a
@@ -206,8 +206,10 @@ func overlay(t *testing.T, dir string) string {
 	sources = append(sources,
 		"../internal/rules/terms.go", "../internal/rules/quota.go", "../internal/rules/key_purge.go")
 	ownRules := strings.NewReplacer("package rules", "package memstore", "rules.FailedTerm(", "FailedTerm(",
-		"rules.CheckPlace(", "CheckPlace(", "rules.ForgetAt(", "ForgetAt(",
-		"rules.SameRule(", "rules.MostPlaces > 0 && SameRule(") // the file must still use its import
+		"rules.CheckQuotaSlot(", "CheckQuotaSlot(",
+		// These files must still use their import.
+		"rules.KeyPurgeTime(o, retention,", "KeyPurgeTime(o, retention+0*rules.SlotReuseWindow,",
+		"rules.SameRule(", "rules.MaxQuotaSlots > 0 && SameRule(")
 	here, err := filepath.Abs("wrong")
 	if err != nil {
 		t.Fatal(err)
@@ -238,7 +240,7 @@ func overlay(t *testing.T, dir string) string {
 				write(fmt.Sprintf("wrong%d_test.go", i),
 					strings.Replace(text, "TestStoreConformance(", fmt.Sprintf("TestWrong%d(", i), 1))
 			} else if !strings.HasSuffix(name, "_test.go") {
-				write(fmt.Sprintf("wrong%d/%s", i, name), text)
+				write(fmt.Sprintf("wrong%d/%s_%s", i, filepath.Base(filepath.Dir(source)), name), text)
 			}
 		}
 		if found != 1 {

@@ -385,10 +385,10 @@ func (m *chatFixture) sendAsOlderVersion() {
 	audience := desk.Audience{
 		Events: []string{driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired},
 	}
-	notices := desk.NoticesOf(m.store)
+	notices := desk.OutboxOf(m.store)
 	taken, _, err := notices.Take(m.Context(), audience, 10, time.Minute)
 	for _, n := range taken {
-		err = errors.Join(err, notices.Answer(m.Context(), n, "", 0))
+		err = errors.Join(err, notices.RecordAttempt(m.Context(), n, "", 0))
 	}
 	if err != nil {
 		m.Fatal(err)

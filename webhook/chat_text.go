@@ -180,10 +180,10 @@ func operationText(m message) string {
 }
 
 // requestText describes an event of an approval request, followed by the request's current state.
-func requestText(n *desk.Notice, withReason bool) string {
+func requestText(n *desk.Notification, withReason bool) string {
 	entry := n.Entry
 	by := sanitizeText(n.By, maxNameLength)
-	requester := sanitizeText(n.Asker, maxNameLength)
+	requester := sanitizeText(n.Requester, maxNameLength)
 	request := fmt.Sprintf("%s (%s)", requestName(n), sanitizeText(n.Kind, maxNameLength))
 	var text string
 	switch entry.Type {
@@ -195,9 +195,9 @@ func requestText(n *desk.Notice, withReason bool) string {
 		return text + " " + stateText(n)
 	case rules.EntryAsked:
 		text = fmt.Sprintf("%s asks for approval of %s", requester, request)
-	case rules.EntryYes:
+	case rules.EntryApproval:
 		text = fmt.Sprintf("%s approved the request %s of %s", by, request, requester)
-	case rules.EntryNo:
+	case rules.EntryDenial:
 		text = fmt.Sprintf("%s denied the request %s of %s", by, request, requester)
 	case rules.EntryWithdrawn:
 		text = fmt.Sprintf("%s withdrew the request %s", by, request)
@@ -215,13 +215,13 @@ func requestText(n *desk.Notice, withReason bool) string {
 	return text + ". " + stateText(n)
 }
 
-func stateText(n *desk.Notice) string {
-	approvals := fmt.Sprintf("It has %d of %s", n.Approved, pluralize(n.People, "approval", "approvals"))
+func stateText(n *desk.Notification) string {
+	approvals := fmt.Sprintf("It has %d of %s", n.Approved, pluralize(n.Required, "approval", "approvals"))
 	switch {
 	case n.Status == rules.RequestWaiting:
 		return fmt.Sprintf("%s, and expires in %s, at %s.",
 			approvals, formatDuration(n.AnswerBy.Sub(n.Now)), n.AnswerBy.UTC().Format("2006-01-02 15:04 UTC"))
-	case n.Entry.Type == rules.EntryYes && n.People > 0:
+	case n.Entry.Type == rules.EntryApproval && n.Required > 0:
 		return fmt.Sprintf("%s. Its status is `%s`.", approvals, n.Status)
 	}
 	return fmt.Sprintf("Its status is `%s`.", n.Status)
@@ -242,7 +242,7 @@ func formatDuration(d time.Duration) string {
 
 // requestName returns the request's own ID if sanitizing leaves it unchanged, and otherwise its operation ID. An ID
 // with look-alike characters would fail when an approver pastes it.
-func requestName(n *desk.Notice) string {
+func requestName(n *desk.Notification) string {
 	if exact := "`" + n.Name + "`"; sanitizeText(n.Name, maxNameLength) == exact {
 		return exact
 	}

@@ -46,7 +46,7 @@ type Fields struct {
 // is in neither Succeeded nor Failed. It returns ErrInvalid if body isn't JSON, or if the status is final and a
 // required field is missing.
 func (f Fields) Read(body []byte) (pawl.Observation, error) {
-	body = place.Unmarked(body) // strip a byte order mark
+	body = place.StripBOM(body) // strip a byte order mark
 	if !json.Valid(body) {
 		return pawl.Observation{}, driver.Errorf(driver.ErrInvalid, "the body must be JSON")
 	}

@@ -20,7 +20,7 @@ type message struct {
 	event    string
 	attempts int
 	data     eventData
-	request  *desk.Notice // nil for an operation
+	request  *desk.Notification // nil for an operation
 
 	// saveResult marks the notification as delivered if problem is empty. Otherwise, it schedules a retry after delay.
 	saveResult func(ctx context.Context, problem string, delay time.Duration) error
@@ -74,10 +74,10 @@ func (s *Sender) claimRequestMessages(
 				Tenant:    n.Tenant,
 				Status:    n.Status,
 				Link:      strings.ReplaceAll(s.links.request, "{id}", n.ID.String()),
-				Approvals: &approvalCount{Given: n.Approved, Needed: n.People},
+				Approvals: &approvalCount{Given: n.Approved, Needed: n.Required},
 			},
 			saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
-				return s.requests.Answer(ctx, n, problem, delay)
+				return s.requests.RecordAttempt(ctx, n, problem, delay)
 			},
 		})
 	}

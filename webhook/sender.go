@@ -95,7 +95,7 @@ type SenderOptions struct {
 type Sender struct {
 	store    driver.Store
 	notifier driver.Notifier // queue of notifications about operations
-	requests desk.Notices    // queue of notifications about approval requests
+	requests desk.Outbox     // queue of notifications about approval requests
 	url      string
 	chat     bool
 	links    links
@@ -122,7 +122,7 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	s := &Sender{
 		store:    store,
 		notifier: notifier,
-		requests: desk.NoticesOf(store),
+		requests: desk.OutboxOf(store),
 		url:      receiver,
 		chat:     o.Chat,
 		log:      o.Logger,
@@ -132,10 +132,10 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	}
 	if o.Approvals != nil {
 		d := core.Unseal(o.Approvals)
-		if d == nil || d.Notices().StoreID() != store.Identity().StoreID {
+		if d == nil || d.Outbox().StoreID() != store.Identity().StoreID {
 			return nil, misconfigured("Approvals must be a value that approvals.New has created on the sender's store")
 		}
-		s.requests = d.Notices()
+		s.requests = d.Outbox()
 	}
 	var err error
 	if s.links, err = buildLinks(o); err != nil {

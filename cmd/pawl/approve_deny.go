@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// decisionFlags implements pawl approve and pawl deny. A decision is rules.EntryYes or rules.EntryNo.
+// decisionFlags implements pawl approve and pawl deny. A decision is rules.EntryApproval or rules.EntryDenial.
 //
 // Each decision carries a "seen" value (Review.Seen), which starts with the request's operation ID and identifies the
 // content that the approver reviewed. The backend uses it to reject a decision on a request that has changed since.
@@ -40,14 +40,14 @@ type (
 )
 
 // Run approves the requests.
-func (c *approveCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryYes) }
+func (c *approveCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryApproval) }
 
 // Run denies the requests.
-func (c *denyCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryNo) }
+func (c *denyCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryDenial) }
 
 // decisionVerbs returns the words for a decision in the prompt and in the summary.
 func decisionVerbs(decision string) (verb, done string) {
-	if decision == rules.EntryYes {
+	if decision == rules.EntryApproval {
 		return "Approve", "approved"
 	}
 	return "Deny", "denied"
@@ -203,7 +203,7 @@ func (a approverFlags) sendDecision(
 ) (_ approvals.Review, report display.Table, _ error) {
 	r, err := b.Answer(ctx, api.Answer{
 		Seen:    cmp.Or(shown.Seen, shown.OperationID), // the operation ID alone can't add an approval
-		Approve: new(decision == rules.EntryYes),
+		Approve: new(decision == rules.EntryApproval),
 		Why:     why,
 		From:    a.from(),
 	})
@@ -216,7 +216,7 @@ func (a approverFlags) sendDecision(
 	}
 	const summary = "%q is %s by you. Its status is %s, with %d of %d approvals."
 	report = display.Table{{fmt.Sprintf(summary, r.ID, done, r.Status, len(r.Approved), r.People)}}
-	if r.After != "" && decision == rules.EntryYes && r.Status != rules.RequestWaiting {
+	if r.After != "" && decision == rules.EntryApproval && r.Status != rules.RequestWaiting {
 		report = append(report, a.describeEarlierCall(ctx, b, r)...)
 	}
 	return r, report, nil

@@ -40,7 +40,7 @@ func (c *adminLogCommand) Run(ctx context.Context) error {
 	f := admin.LogFilter{Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
 	return c.withBackend(ctx, func(b backend) error {
 		if c.CSV {
-			return c.exportCSV(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (api.Written, error) {
+			return c.exportCSV(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (api.ExportStats, error) {
 				return api.WriteAdminLogCSV(ctx, w, b.AdminLog, f)
 			})
 		}

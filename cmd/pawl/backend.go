@@ -71,7 +71,7 @@ func (f backendFlags) withBackend(ctx context.Context, do func(backend) error) e
 	if err != nil {
 		return err
 	}
-	display.Warn(secret.Doubts("PAWL_TOKEN", strings.TrimSpace(strings.TrimPrefix(token, "\ufeff")))...)
+	display.Warn(secret.TypoWarnings("PAWL_TOKEN", strings.TrimSpace(strings.TrimPrefix(token, "\ufeff")))...)
 	return do(c)
 }
 
@@ -166,7 +166,7 @@ func (ref operationRef) findHistory(ctx context.Context, b backend) (api.History
 // findRequest returns the approval request with this ID. It returns the zero value and no error if Pawl definitively
 // rejects the lookup, for example as not found, or if the backend doesn't support approval requests.
 func (ref operationRef) findRequest(ctx context.Context, b backend) (approvals.Review, error) {
-	r, err := b.Review(ctx, ref.ID, api.By(pawl.Caller{Tenant: ref.Tenant}).Caller)
+	r, err := b.Review(ctx, ref.ID, api.FromCaller(pawl.Caller{Tenant: ref.Tenant}).Caller)
 	if rules.IsVerdict(err) || rules.IsUnsupported(err) {
 		return approvals.Review{}, nil
 	}
@@ -201,7 +201,7 @@ func checkFor(id, flag, principal string) error {
 
 // findStatus returns the caller's view of the operation. Like findHistory, it tries the operation ID first.
 func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Operation, error) {
-	from := api.By(pawl.Caller{Principal: ref.For, Tenant: ref.Tenant})
+	from := api.FromCaller(pawl.Caller{Principal: ref.For, Tenant: ref.Tenant})
 	var notFoundByID error
 	if id, err := uuid.Parse(ref.ID); err == nil {
 		o, err := b.Get(ctx, id.String(), from.Caller)

@@ -25,7 +25,7 @@ func (c *benchCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	scratch, remove, err := a.Beside()
+	scratch, remove, err := a.TempSibling()
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return server.AskReady(ctx, settings)
+		return server.ProbeReadiness(ctx, settings)
 	case c.PrintConfig && !c.usesConfigFile():
 		return driver.Errorf(driver.ErrInvalid, "--print-config needs --config or PAWL_CONFIG")
 	}
@@ -166,13 +166,14 @@ func warnOfNonNormalizedNames(ctx context.Context, s driver.Store, f *driver.Fac
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	n, err := access.CountNames(ctx, s)
-	if n.Unclean > 0 {
+	if n.NonNormalized > 0 {
 		f.Warnings = append(f.Warnings, fmt.Sprintf(
 			"%d of %d keys and grant IDs start or end with an invisible character, or aren't in Unicode NFC; "+
-				"they keep working; fix the application that sends them", n.Unclean, n.All))
+				"they keep working; fix the application that sends them", n.NonNormalized, n.All))
 	}
 	if n.Partial || err != nil {
 		f.Settings = append(f.Settings, fmt.Sprintf(
-			"only the newest %d keys and grant IDs could be read, and %d of them aren't normalized", n.All, n.Unclean))
+			"only the newest %d keys and grant IDs could be read, and %d of them aren't normalized", n.All,
+			n.NonNormalized))
 	}
 }

@@ -28,7 +28,7 @@ func (p periodFlags) period() (since, until time.Time, err error) {
 // exportCSV calls write to print CSV, and then reports the export to the backend, which logs it. An export that Ctrl-C
 // or a broken pipe cuts short is reported too.
 func (a actorFlags) exportCSV(
-	ctx context.Context, b backend, entry api.Export, write func(io.Writer) (api.Written, error),
+	ctx context.Context, b backend, entry api.Export, write func(io.Writer) (api.ExportStats, error),
 ) error {
 	// Catch SIGPIPE. Otherwise, a reader such as head could kill this process before the export is logged.
 	brokenPipe := make(chan os.Signal, 1)
@@ -39,7 +39,7 @@ func (a actorFlags) exportCSV(
 	if !began {
 		return err
 	}
-	entry.From = api.By(pawl.Caller{Principal: a.By})
+	entry.From = api.FromCaller(pawl.Caller{Principal: a.By})
 	reportCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	coverage, reportErr := b.ReportExport(reportCtx, entry)

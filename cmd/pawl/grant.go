@@ -73,7 +73,7 @@ func (c *revokeCommand) Run(ctx context.Context) error {
 		err := b.Revoke(ctx, api.Revocation{
 			Under:  api.Under{"grant": c.ID},
 			Reason: c.Reason,
-			From:   api.By(pawl.Caller{Principal: c.By, Tenant: c.Tenant}),
+			From:   api.FromCaller(pawl.Caller{Principal: c.By, Tenant: c.Tenant}),
 		})
 		if err == nil {
 			display.Printf("The grant %q is revoked: nothing ran under it, and nothing will.\n", c.ID)

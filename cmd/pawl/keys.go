@@ -48,7 +48,7 @@ func (c *keysCommand) Run() error {
 	}
 	list, err := keys.List()
 	if err != nil && c.Action != "list" {
-		return rules.After("the key file was updated", err)
+		return rules.WrapPartial("the key file was updated", err)
 	}
 	if err != nil {
 		return err

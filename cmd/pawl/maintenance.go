@@ -32,7 +32,7 @@ func (c *purgeCommand) Run(ctx context.Context) error {
 		if err != nil {
 			done := fmt.Sprintf("at least %d operations, %d grants, and %d requests were deleted",
 				r.Operations, r.Grants, r.Requests)
-			return rules.After(done, err)
+			return rules.WrapPartial(done, err)
 		}
 		return c.printFields(purgeView{r.Operations, r.Grants, r.Requests})
 	})

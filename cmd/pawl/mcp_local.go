@@ -81,7 +81,7 @@ func (c *approvalsCommand) suggestNextSteps(ctx context.Context, b backend, page
 func startDesktopNotifier(o *toolcall.Options) (stop func()) {
 	notifier := desktop.Start(slog.Default())
 	o.OnWaiting = func(r approvals.Review) {
-		notifier.Waiting(toolcall.Read[string](toolcall.Members([]byte(r.Details))["tool"]))
+		notifier.Waiting(toolcall.Read[string](toolcall.Fields([]byte(r.Details))["tool"]))
 	}
 	return notifier.Close
 }

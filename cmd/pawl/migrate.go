@@ -63,9 +63,9 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		return driver.Errorf(driver.ErrInvalid, "--replicated needs a PostgreSQL store, and this is an SQLite file")
 	case store.URL == "" && c.Print:
 		return display.Raw(sqlitestore.Migration())
-	case c.Print && spelling.Stray(store.Schema) != "":
+	case c.Print && spelling.StrayChar(store.Schema) != "":
 		return driver.Errorf(driver.ErrMisconfigured,
-			"the schema's name %q has %s; remove the character", store.Schema, spelling.Stray(store.Schema))
+			"the schema's name %q has %s; remove the character", store.Schema, spelling.StrayChar(store.Schema))
 	case c.Print:
 		return display.Raw(pgstore.Migration(store.Schema))
 	case store.URL == "":
@@ -92,7 +92,7 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		display.Printf("The store is ready: %s.\n", f.Guarantee)
 		return nil
 	})
-	return rules.After("the migration is complete", err)
+	return rules.WrapPartial("the migration is complete", err)
 }
 
 // adoptedTimings returns the durations of --adopt-timings. If they don't fit the defaults, it adds the store's other

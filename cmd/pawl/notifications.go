@@ -36,7 +36,7 @@ func (c *noticesCommand) Run(ctx context.Context) error {
 		if c.Retry {
 			n, err := access.RetryNotices(ctx, s)
 			if err != nil {
-				return rules.After(fmt.Sprintf("%d notifications are due now", n), err)
+				return rules.WrapPartial(fmt.Sprintf("%d notifications are due now", n), err)
 			}
 			return c.print(map[string]any{"due": n}, display.Table{{"due now", n}})
 		}

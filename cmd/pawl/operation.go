@@ -69,7 +69,7 @@ func (c *operationsCommand) Run(ctx context.Context) error {
 			f.StalledFor = rules.StalledAfter(timings.Timings{}.Filled()) // defaults: the server's timings are unknown
 		}
 		if c.CSV {
-			return c.exportCSV(ctx, b, api.ExportOfOperations(f), func(w io.Writer) (api.Written, error) {
+			return c.exportCSV(ctx, b, api.ExportOfOperations(f), func(w io.Writer) (api.ExportStats, error) {
 				return api.WriteCSV(ctx, w, b.Operations, f)
 			})
 		}

@@ -25,7 +25,7 @@ func (o outputFlags) printReview(r approvals.Review) error { return o.printText(
 func (o outputFlags) printText(v any, text string) error {
 	const done = "the command has done its work"
 	if o.JSON {
-		return rules.After(done, display.JSON(v))
+		return rules.WrapPartial(done, display.JSON(v))
 	}
-	return rules.After(done, display.Raw(text))
+	return rules.WrapPartial(done, display.Raw(text))
 }

@@ -167,7 +167,7 @@ func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Re
 func (c *runCommand) expectsRejection(ctx context.Context, b backend, by *api.Caller, kind api.KindSettings) bool {
 	review, err := b.Review(ctx, c.Grant, by)
 	if err != nil {
-		return !kind.HasRule || spelling.Flaw(c.Grant) != ""
+		return !kind.HasRule || spelling.DescribeNonNormalized(c.Grant) != ""
 	}
 	requested, err := rules.NewIntent(review.Kind, review.Details)
 	return err == nil && requested != driver.Intent{Kind: c.Kind, Details: c.Details}

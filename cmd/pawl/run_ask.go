@@ -105,7 +105,7 @@ func (c *runCommand) recheckAdmittedTask(ctx context.Context, b backend, t api.T
 	// If this report fails, the lease expires instead. No call permit marks the action as possibly started, so the
 	// approved command can still run.
 	owner := worker.Owner{Backend: b, Task: t}
-	_, _ = owner.GiveBack(context.WithoutCancel(ctx), "the command wasn't confirmed as the approved one")
+	_, _ = owner.ReportNotSent(context.WithoutCancel(ctx), "the command wasn't confirmed as the approved one")
 	if rules.IsVerdict(err) {
 		return err
 	}

@@ -172,11 +172,11 @@ func buildEnvironment(inherited []string, t taskView, ignoresCase bool) (env []s
 // owner.Run starts the child only under a call permit, a durable record that the action may have started. It runs
 // without ctx's cancellation, so that the outcome is still recorded after Ctrl-C.
 func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
-	owner.Repeat = retryUntilSignal(x.signals)
+	owner.WaitForRetry = retryUntilSignal(x.signals)
 	var out rules.Outcome
 	ended, err := owner.Run(context.WithoutCancel(ctx), worker.Action{
-		Timeout: x.timeout + killGracePeriod,
-		Whole:   true,
+		Timeout:          x.timeout + killGracePeriod,
+		NeedsFullTimeout: true,
 		Call: func(context.Context, time.Duration) api.Outcome {
 			out = rules.Outcome{Type: rules.OutcomeNotSent, Reason: "interrupted before the command started"}
 			if ctx.Err() == nil && len(x.signals) == 0 {

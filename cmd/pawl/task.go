@@ -122,7 +122,7 @@ func (c *admitCommand) Run(ctx context.Context) error {
 			return cmp.Or(newTaskView(t).print(), ctx.Err(), err)
 		}
 		// A signal stops the retries, but doesn't cancel a request that acquires or releases the permit.
-		owner, detachedCtx := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())},
+		owner, detachedCtx := worker.Owner{Backend: b, Task: t, WaitForRetry: retryUntilSignal(ctx.Done())},
 			context.WithoutCancel(ctx)
 		if !c.NoStart {
 			if err := owner.Permit(detachedCtx, c.Timeout); err != nil {
@@ -134,9 +134,9 @@ func (c *admitCommand) Run(ctx context.Context) error {
 			deliveryErr = ctx.Err()
 		}
 		if deliveryErr != nil { // the script won't act, so release the task for a retry of this command
-			_, _ = owner.GiveBack(detachedCtx, "the task couldn't be printed")
+			_, _ = owner.ReportNotSent(detachedCtx, "the task couldn't be printed")
 		}
-		return rules.After("the operation was created, so retry this command to get its task", deliveryErr)
+		return rules.WrapPartial("the operation was created, so retry this command to get its task", deliveryErr)
 	})
 }
 
@@ -179,11 +179,11 @@ func (c *startCommand) Run(ctx context.Context) error {
 		return err
 	}
 	return c.withBackend(ctx, func(b backend) error {
-		owner := worker.Owner{Backend: b, Task: t, Repeat: retryUntilSignal(ctx.Done())}
+		owner := worker.Owner{Backend: b, Task: t, WaitForRetry: retryUntilSignal(ctx.Done())}
 		if err := owner.Start(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
-		return rules.After("the call permit is recorded", newTaskView(owner.Task).print())
+		return rules.WrapPartial("the call permit is recorded", newTaskView(owner.Task).print())
 	})
 }
 
@@ -234,13 +234,13 @@ func (c *recoverCommand) Run(ctx context.Context) error {
 		taken, err := b.RecoverTasks(ctx, api.Recovery{
 			Kinds: []string{c.Kind},
 			Limit: 1,
-			From:  api.By(pawl.Caller{Principal: "pawl task recover"}),
+			From:  api.FromCaller(pawl.Caller{Principal: "pawl task recover"}),
 		})
 		if len(taken) == 0 {
 			return cmp.Or(err, driver.Errorf(driver.ErrNotFound, "no operation of the kind %s is stalled now", c.Kind))
 		}
 		// The caller now owns the task, even if RecoverTasks also returned an error.
-		return rules.After("the operation "+taken[0].Operation.ID+" is taken over until its lease ends",
+		return rules.WrapPartial("the operation "+taken[0].Operation.ID+" is taken over until its lease ends",
 			newTaskView(taken[0]).print())
 	})
 }

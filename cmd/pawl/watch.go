@@ -249,15 +249,15 @@ func (w *watcher) readDecision(ctx context.Context, b backend, r approvals.Revie
 			return "", "", err
 		}
 		decision, why = parseDecision(line)
-		if decision == rules.EntryYes && why != "" { // the text may be a condition, which Pawl can't apply
+		if decision == rules.EntryApproval && why != "" { // the text may be a condition, which Pawl can't apply
 			display.Printf(confirmationPrompt)
 			line, err = readLine(ctx)
 			if err != nil {
 				return "", "", err
 			}
 			switch confirmation, more := parseDecision(line); {
-			case confirmation == rules.EntryNo:
-				return rules.EntryNo, cmp.Or(more, why), nil
+			case confirmation == rules.EntryDenial:
+				return rules.EntryDenial, cmp.Or(more, why), nil
 			case confirmation == "" || more != "":
 				decision = ""
 			}
@@ -289,9 +289,9 @@ func parseDecision(line string) (decision, why string) {
 	word, rest, _ := strings.Cut(line, " ")
 	switch strings.ToLower(strings.TrimRight(word, ",:")) {
 	case "y", "yes":
-		return rules.EntryYes, strings.TrimSpace(rest)
+		return rules.EntryApproval, strings.TrimSpace(rest)
 	case "n", "no":
-		return rules.EntryNo, strings.TrimSpace(rest)
+		return rules.EntryDenial, strings.TrimSpace(rest)
 	}
 	return "", ""
 }

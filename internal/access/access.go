@@ -82,7 +82,7 @@ func New(
 	}
 	g := Gates{store: gate.Store(), gate: core.Unseal(gate), tasks: core.Unseal(tasks), signer: signer, log: c.Logger}
 	g.tasks.Join(g.gate)
-	g.tasks.RefuseTasks(g.gate.KindsWithoutTasks())
+	g.tasks.DisableTasks(g.gate.KindsWithoutTasks())
 	return g, g.tasks.RegisterTasks(ctx, kinds)
 }
 
@@ -108,12 +108,12 @@ func (g Gates) As(c Credential) *Session {
 	return &Session{gates: g, credential: c}
 }
 
-// Need returns ErrRefused unless the credential has a permission. Each method that uses the store checks its own
-// permission, so call Need only to reject a request early, before reading its body.
+// Require returns ErrRefused unless the credential has a permission. Each method that uses the store checks its own
+// permission, so call Require only to reject a request early, before reading its body.
 //
-// A direct session has all permissions. If its gate failed to start, Need returns that error for all but Audit and
+// A direct session has all permissions. If its gate failed to start, Require returns that error for all but Audit and
 // Operate.
-func (s *Session) Need(permission string) error {
+func (s *Session) Require(permission string) error {
 	switch rights := s.credential.Rights; {
 	case s.direct && permission != Audit && permission != Operate:
 		return s.gateErr
@@ -130,12 +130,12 @@ func (s *Session) authorize(permission string, named *api.Caller) (driver.Caller
 	if named != nil {
 		caller = driver.Caller(*named)
 	}
-	switch err := s.Need(permission); {
+	switch err := s.Require(permission); {
 	case err != nil:
 		return caller, err
 	case s.direct:
 		caller.Principal = cmp.Or(caller.Principal, s.credential.Caller.Principal)
-	case named != nil && s.Need(OnBehalf) != nil:
+	case named != nil && s.Require(OnBehalf) != nil:
 		return caller, driver.Errorf(driver.ErrRefused,
 			"this credential can't name a caller; leave it out, or use a credential with the %s permission", OnBehalf)
 	}

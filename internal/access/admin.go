@@ -14,7 +14,7 @@ import (
 // the result to the store instead of filtering afterward, or a cursor could identify a row that the credential can't
 // see.
 func (s *Session) authorizeList(filter rules.Limits) (rules.Limits, error) {
-	return s.credential.Limits.Within(filter), cmp.Or(s.Need(Audit), filter.Validate())
+	return s.credential.Limits.Within(filter), cmp.Or(s.Require(Audit), filter.Validate())
 }
 
 // Operations lists the operations of all callers within the credential's limits. It requires Audit.

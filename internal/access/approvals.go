@@ -65,7 +65,7 @@ func (s *Session) enableRules(ctx context.Context) error {
 // the credential has, or else Approve.
 func (s *Session) readPermission() string {
 	for _, permission := range []string{Audit, Execute} {
-		if s.Need(permission) == nil {
+		if s.Require(permission) == nil {
 			return permission
 		}
 	}
@@ -173,7 +173,7 @@ func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review
 		return approvals.Review{}, err
 	}
 	r := s.viewReview(answered, body.Caller)
-	if r.After == "" || r.Status != rules.RequestApproved || s.Need(Operate) != nil {
+	if r.After == "" || r.Status != rules.RequestApproved || s.Require(Operate) != nil {
 		return r, nil
 	}
 	if err := s.resolveEarlierCall(ctx, r, body.From); err != nil { // the approval is already saved
@@ -183,10 +183,10 @@ func (s *Session) Answer(ctx context.Context, body api.Answer) (approvals.Review
 	return r, nil
 }
 
-// TryYes simulates an approval with this credential, and reports whether it counts. It doesn't use the store.
-func (s *Session) TryYes(t *desk.Trial, named *api.Caller) bool {
+// SimulateApproval simulates an approval with this credential, and reports whether it counts. It doesn't use the store.
+func (s *Session) SimulateApproval(t *desk.Simulation, named *api.Caller) bool {
 	d, by, err := s.authorizeApprovals(Approve, named)
-	return err == nil && d.TryYes(t, by)
+	return err == nil && d.SimulateApproval(t, by)
 }
 
 // Withdraw cancels the caller's own request. It requires Execute.
@@ -205,7 +205,7 @@ func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.
 // Stop revokes a request's ID, so that its action can never run. It requires Revoke, a reason, and read access to the
 // request. If the action has started, it returns the error from [Session.Revoke].
 func (s *Session) Stop(ctx context.Context, id, reason string) error {
-	if err := s.Need(Revoke); err != nil {
+	if err := s.Require(Revoke); err != nil {
 		return err
 	}
 	r, err := s.Review(ctx, id, nil)
@@ -272,7 +272,7 @@ func (s *Session) viewReviews(page desk.Page, named *api.Caller) api.ReviewList 
 // permissions, which package desk doesn't check.
 func (s *Session) viewReview(from desk.Review, named *api.Caller) approvals.Review {
 	r := approvals.Review(from)
-	if s.Need(Execute) != nil {
+	if s.Require(Execute) != nil {
 		r.Can = slices.DeleteFunc(r.Can, func(can string) bool { return can == desk.CanWithdraw })
 	}
 	if (r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved) && s.canRevoke(r, named) {

@@ -127,7 +127,7 @@ func TestInvalidOrMisleadingDisplayNamesAreIgnored(t *testing.T) {
 	_, _ = app.Ask(t.Context(), api.Ask{
 		ID:     "t-1",
 		Intent: api.Intent{Kind: "payout", Details: []byte(`{}`)},
-		From:   api.By(pawl.Caller{Principal: "alice"}),
+		From:   api.FromCaller(pawl.Caller{Principal: "alice"}),
 	})
 	if names := o.read(o.as("bob", "", access.Approve), "t-1").DisplayNames; names != nil {
 		t.Errorf("the names are %q", names)

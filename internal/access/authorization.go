@@ -16,18 +16,18 @@ import (
 
 // authorizeApprovals checks a permission. It returns the approvals API, restricted to what the call may see, and the
 // user that the call acts as. named is the caller that the call names, or nil.
-func (s *Session) authorizeApprovals(permission string, named *api.Caller) (*desk.Desk, desk.Person, error) {
+func (s *Session) authorizeApprovals(permission string, named *api.Caller) (*desk.Desk, desk.User, error) {
 	caller, err := s.actingCaller(permission, named)
 	if err != nil {
-		return nil, desk.Person{}, err
+		return nil, desk.User{}, err
 	}
 	d, err := s.openDesk()
 	if err != nil {
-		return nil, desk.Person{}, err
+		return nil, desk.User{}, err
 	}
 	visible, err := s.visibleScope(permission, named, caller)
 	if err != nil {
-		return nil, desk.Person{}, err
+		return nil, desk.User{}, err
 	}
 	user := s.describeUser(caller, named)
 	user.AuditsOwnTenant = visible.auditsOwnTenant
@@ -41,7 +41,7 @@ func (s *Session) actingCaller(permission string, named *api.Caller) (driver.Cal
 	if s.direct {
 		// A direct session has all permissions, so Execute checks only that its gate has started.
 		if auditsWithoutName && s.credential.Caller.Principal == "" { // in many containers, the OS user has no name
-			return driver.Caller{Tenant: requested.Tenant}, s.Need(Execute)
+			return driver.Caller{Tenant: requested.Tenant}, s.Require(Execute)
 		}
 		return s.authorize(Execute, named)
 	}
@@ -49,21 +49,21 @@ func (s *Session) actingCaller(permission string, named *api.Caller) (driver.Cal
 		return s.authorize(permission, named)
 	}
 	if named == nil {
-		return s.credential.Caller, s.Need(Audit)
+		return s.credential.Caller, s.Require(Audit)
 	}
-	return driver.Caller{Tenant: requested.Tenant}, s.Need(Audit)
+	return driver.Caller{Tenant: requested.Tenant}, s.Require(Audit)
 }
 
 // describeUser returns the acting caller, with what the credential shows about them.
-func (s *Session) describeUser(caller driver.Caller, named *api.Caller) desk.Person {
-	user := desk.Person{Caller: caller, Answers: s.Need(Approve) == nil, Audits: s.Need(Audit) == nil}
+func (s *Session) describeUser(caller driver.Caller, named *api.Caller) desk.User {
+	user := desk.User{Caller: caller, CanDecide: s.Require(Approve) == nil, IsAuditor: s.Require(Audit) == nil}
 	if s.direct { // this user can write any row, so checks of a credential would prevent nothing
 		return user
 	}
 	cred := s.credential
 	user.Credential = cmp.Or(cred.Name, UnnamedCredential)
 	user.Holder = cred.Caller.Principal
-	user.SignsIn = cred.SignsPeopleIn
+	user.AuthenticatesUsers = cred.SignsPeopleIn
 	user.Unverified = cred.Unverified
 	user.ListedTenants = cred.Limits.Tenants != nil && !cred.OwnTenant
 	if named == nil { // these describe the token's own user, not a named caller
@@ -106,7 +106,7 @@ func (s *Session) visibleScope(permission string, named *api.Caller, caller driv
 // that they signed in to, the people list can add tenants. It never extends a tenant list that an operator configured.
 func (s *Session) approvalLimits() rules.Limits {
 	c := s.credential
-	if c.OwnTenant && s.Need(Approve) == nil && slices.Equal(c.Limits.Tenants, []string{c.Caller.Tenant}) {
+	if c.OwnTenant && s.Require(Approve) == nil && slices.Equal(c.Limits.Tenants, []string{c.Caller.Tenant}) {
 		c.Limits.Tenants = s.gates.people().Tenants(c.Caller)
 	}
 	return c.Limits

@@ -27,8 +27,8 @@ func sessionsOfEachType(t *testing.T) map[string]*Session {
 	gate := must.Value(pawl.New(t.Context(), store, &pawl.Config{Passive: true}))
 	gates := must.Value(New(t.Context(), gate, nil, pawl.Config{}, nil)).
 		WithDesk(must.Value(approvals.New(t.Context(), gate)))
-	listed := desk.Listed{Name: "bob", Tenant: "hq", AnswersFor: []string{"acme"}}
-	gates.desk.SetPeople(must.Value(desk.NewPeople([]desk.Listed{listed}, nil)))
+	listed := desk.ListedUser{Name: "bob", Tenant: "hq", AnswersFor: []string{"acme"}}
+	gates.desk.SetPeople(must.Value(desk.NewPeople([]desk.ListedUser{listed}, nil)))
 
 	bob, onlyHQ := driver.Caller{Principal: "bob", Tenant: "hq"}, rules.Limits{Tenants: []string{"hq"}}
 	all := []string{Execute, Approve, Operate, OnBehalf}

@@ -10,17 +10,17 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-// Entrance gives the console access to the HTTP API's authentication, quotas, and sessions. C is service.Credential,
-// which this package can't import.
-type Entrance[C any] struct {
+// ConsoleBackend gives the console access to the HTTP API's authentication, quotas, and sessions. C is
+// service.Credential, which this package can't import.
+type ConsoleBackend[C any] struct {
 	Gates        Gates
 	Log          *slog.Logger
 	Authenticate func(ctx context.Context, token string) (C, error)
 	Convert      func(C) Credential
 
-	// Enter counts a request that needs a permission toward the credential's quota, and returns its session. If the
-	// quota is exceeded, the session is nil. In both cases, call leave when the request ends.
-	Enter func(w http.ResponseWriter, c C, token, permission string) (s *Session, leave func())
+	// BeginRequest counts a request that needs a permission toward the credential's quota, and returns its session. If
+	// the quota is exceeded, the session is nil. In both cases, call leave when the request ends.
+	BeginRequest func(w http.ResponseWriter, c C, token, permission string) (s *Session, leave func())
 }
 
 // ForConsole returns the store's name and the console's cookie key. The key is derived from the store's token key, so

@@ -73,7 +73,7 @@ func CanAdmit(ctx context.Context, s driver.Store) (driver.Facts, error) {
 // failed deliveries. It requires direct access to the store; no credential allows it.
 func Notices(ctx context.Context, s driver.Store, limit int) ([]driver.Notice, error) {
 	notices, err := s.(driver.Notifier).Notices(ctx, limit)
-	ofRequests, requestsErr := desk.NoticesOf(s).Failed(ctx, limit)
+	ofRequests, requestsErr := desk.OutboxOf(s).Failed(ctx, limit)
 	notices = append(notices, ofRequests...)
 	slices.SortStableFunc(notices, func(a, b driver.Notice) int { return a.DueAt.Compare(b.DueAt) })
 	return notices[:min(limit, len(notices))], cmp.Or(err, requestsErr)
@@ -82,7 +82,7 @@ func Notices(ctx context.Context, s driver.Store, limit int) ([]driver.Notice, e
 // RetryNotices makes a store's failed notifications due immediately, and returns their number.
 func RetryNotices(ctx context.Context, s driver.Store) (int, error) {
 	n, err := s.(driver.Notifier).RetryNotices(ctx)
-	ofRequests, requestsErr := desk.NoticesOf(s).Retry(ctx)
+	ofRequests, requestsErr := desk.OutboxOf(s).Retry(ctx)
 	return n + ofRequests, cmp.Or(err, requestsErr)
 }
 
@@ -121,13 +121,14 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 		return new(api.Caller(known.Grant.For)), nil
 	}
 	return nil, rules.Refused(rules.ReasonGrant,
-		"there is no grant %s in this store; check the ID, and add --tenant if the grant has one", rules.Named(grant))
+		"there is no grant %s in this store; check the ID, and add --tenant if the grant has one",
+		rules.QuoteWithHint(grant))
 }
 
 // NameCounts counts idempotency keys and approval IDs.
 type NameCounts struct {
-	All, Unclean int  // all names, and those that aren't normalized
-	Partial      bool // the store has older ones, which weren't read
+	All, NonNormalized int  // all names, and those that aren't normalized
+	Partial            bool // the store has older ones, which weren't read
 }
 
 // CountNames counts the names of a store's newest operations, and of the unused grants among its newest grants. With an
@@ -143,8 +144,8 @@ func CountNames(ctx context.Context, s driver.Store) (counts NameCounts, _ error
 			read++
 			if !b.Used && (b.Issuer == "" || b.Issuer == Realm(s)) {
 				counts.All++
-				if spelling.Flaw(b.Name) != "" {
-					counts.Unclean++
+				if spelling.DescribeNonNormalized(b.Name) != "" {
+					counts.NonNormalized++
 				}
 			}
 			return true

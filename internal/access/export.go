@@ -14,7 +14,7 @@ import (
 // from ordinary ones, so the command reports the export. It requires the same permission as the list.
 // It returns the export's [Session.Coverage].
 func (s *Session) ReportExport(ctx context.Context, e api.Export) (none api.Coverage, _ error) {
-	if err := s.Need(s.exportPermission(e)); err != nil {
+	if err := s.Require(s.exportPermission(e)); err != nil {
 		return none, err
 	}
 	if err := e.Validate(); err != nil {
@@ -38,7 +38,7 @@ func (s *Session) exportPermission(e api.Export) string {
 
 // Export calls write, which returns what it has exported, and then logs the export, unless it was rejected
 // before it began. via is "http" or "console". Export checks no permission, so write must read through the session.
-func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (api.Written, error)) error {
+func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (api.ExportStats, error)) error {
 	written, err := write()
 	if e, began := e.Ended(written, err); began {
 		s.logExport(ctx, e, via)
@@ -60,7 +60,7 @@ func (s *Session) logExport(ctx context.Context, e api.Export, via string) {
 			attrs = append(attrs, slog.Any(key, values))
 		}
 	}
-	if e.Caller != nil && (s.direct || s.Need(OnBehalf) == nil) {
+	if e.Caller != nil && (s.direct || s.Require(OnBehalf) == nil) {
 		who.Principal = cmp.Or(e.Caller.Principal, who.Principal)
 	}
 	text("by", who.Principal)
@@ -76,13 +76,13 @@ func (s *Session) logExport(ctx context.Context, e api.Export, via string) {
 	if e.Narrowed {
 		attrs = append(attrs, slog.Bool("narrowed", true))
 	}
-	if e.MissingAmounts > 0 && !e.BrokeOff {
+	if e.MissingAmounts > 0 && !e.Interrupted {
 		attrs = append(attrs, slog.Int("missing_amounts", e.MissingAmounts))
 	}
 	level := slog.LevelInfo
-	if e.BrokeOff {
+	if e.Interrupted {
 		level = slog.LevelWarn
 	}
-	attrs = append(attrs, slog.Int("rows", e.Rows), slog.Bool("broke_off", e.BrokeOff))
+	attrs = append(attrs, slog.Int("rows", e.Rows), slog.Bool("broke_off", e.Interrupted))
 	cmp.Or(s.gates.log, slog.Default()).LogAttrs(ctx, level, "pawl: export", attrs...)
 }

@@ -33,7 +33,7 @@ func (s *Session) findGrant(ctx context.Context, tenant, grant string) (driver.K
 // findOperation checks a permission, and returns any caller's operation within the credential's limits.
 func (s *Session) findOperation(ctx context.Context, permission, operationID string) (driver.Operation, error) {
 	id, err := parseID(operationID)
-	if err = cmp.Or(s.Need(permission), err); err != nil {
+	if err = cmp.Or(s.Require(permission), err); err != nil {
 		return driver.Operation{}, err
 	}
 	known, err := s.find(ctx, id)
@@ -46,7 +46,7 @@ func (s *Session) findOperation(ctx context.Context, permission, operationID str
 // findOperationByGrant checks the Audit permission, and returns the operation that used a grant issued by this store,
 // for any caller. If there is none, the error describes the state of the grant or its approval request.
 func (s *Session) findOperationByGrant(ctx context.Context, tenant, grant string) (o driver.Operation, err error) {
-	if err := s.Need(Audit); err != nil {
+	if err := s.Require(Audit); err != nil {
 		return o, err
 	}
 	switch known, err := s.findGrant(ctx, tenant, grant); {
@@ -64,7 +64,7 @@ func (s *Session) findOperationByGrant(ctx context.Context, tenant, grant string
 	return o, driver.Errorf(driver.ErrNotFound,
 		"there is no operation and no grant %s in this store; check the ID, and add %s if the grant has one; "+
 			"for a key, use the operation's ID from pawl operations",
-		rules.Named(grant), option.For(s.Audience))
+		rules.QuoteWithHint(grant), option.For(s.Audience))
 }
 
 // parseID parses an operation ID. For a malformed ID, it returns the same ErrNotFound as for a missing operation.

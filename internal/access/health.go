@@ -14,10 +14,10 @@ import (
 
 // Unsettled counts the operations without a final outcome that are within a credential's limits.
 type Unsettled struct {
-	NeedPerson, InProgress int           // the sizes of the NeedsPerson (needs an operator) and InProgress views
-	Oldest                 time.Duration // the age of the oldest operation that needs an operator
-	Cut                    bool          // the scan reached its row limit, so the counts are lower bounds
-	Rejections             []Rejection   // their operations count as in progress, because Pawl keeps retrying
+	NeedOperator, InProgress int           // the sizes of the NeedsOperator (needs an operator) and InProgress views
+	Oldest                   time.Duration // the age of the oldest operation that needs an operator
+	Truncated                bool          // the scan reached its row limit, so the counts are lower bounds
+	Rejections               []Rejection   // their operations count as in progress, because Pawl keeps retrying
 }
 
 // Unsettled counts the operations that need an operator or are in progress. It requires Audit.
@@ -28,10 +28,10 @@ func (s *Session) Unsettled(ctx context.Context) (counts Unsettled, err error) {
 	}
 	open := openByKind{}
 	// This view scans all unsettled operations, newest first, so the last assignment to Oldest is the right one.
-	end, err := s.scanRows(ctx, Query{View: NeedsPerson}, func(b driver.Brief) bool {
+	end, err := s.scanRows(ctx, Query{View: NeedsOperator}, func(b driver.Brief) bool {
 		open.add(b)
-		if s.viewOf(b, now) == NeedsPerson {
-			counts.NeedPerson, counts.Oldest = counts.NeedPerson+1, now.Sub(b.At)
+		if s.viewOf(b, now) == NeedsOperator {
+			counts.NeedOperator, counts.Oldest = counts.NeedOperator+1, now.Sub(b.At)
 		} else {
 			counts.InProgress++
 		}
@@ -40,7 +40,7 @@ func (s *Session) Unsettled(ctx context.Context) (counts Unsettled, err error) {
 	if err != nil {
 		return counts, err
 	}
-	counts.Cut = end != nil
+	counts.Truncated = end != nil
 	counts.Rejections, err = open.findRejections(ctx, s.gates.store)
 	return counts, err
 }
@@ -53,7 +53,7 @@ type Health struct {
 
 	Started    map[string][]time.Time // the operations' start times, by search view
 	Since, Now time.Time
-	Cut        bool // the scan reached its row limit, so Since is less than 24 hours ago
+	Truncated  bool // the scan reached its row limit, so Since is less than 24 hours ago
 }
 
 // Health checks the store, and scans the operations of the last 24 hours. It requires Audit.
@@ -80,7 +80,7 @@ func (s *Session) Health(ctx context.Context) (health Health, err error) {
 		health.Started[view] = append(health.Started[view], b.At)
 		return true
 	})
-	if health.Cut = end != nil; health.Cut {
+	if health.Truncated = end != nil; health.Truncated {
 		health.Since = scannedSince(end)
 	}
 	return health, err

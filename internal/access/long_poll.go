@@ -10,15 +10,15 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Patience specifies how long a long-polling call waits. The zero value doesn't wait.
-type Patience struct {
+// WaitOptions specifies how long a long-polling call waits. The zero value doesn't wait.
+type WaitOptions struct {
 	Limit time.Duration
 	Stop  <-chan struct{} // ends the wait early; can be nil
 }
 
 // WaitForReview is like Review, but first waits until the request is no longer pending, or the wait ends.
 func (s *Session) WaitForReview(
-	ctx context.Context, id string, named *api.Caller, p Patience,
+	ctx context.Context, id string, named *api.Caller, p WaitOptions,
 ) (approvals.Review, error) {
 	read := func(ctx context.Context) (approvals.Review, error) { return s.Review(ctx, id, named) }
 	return awaitResult(ctx, s, p, read, func(r approvals.Review) (string, driver.Progress, bool) {
@@ -28,7 +28,7 @@ func (s *Session) WaitForReview(
 
 // WaitForOperation is like Get, but first waits until the operation has a final outcome, or the wait ends.
 func (s *Session) WaitForOperation(
-	ctx context.Context, id string, named *api.Caller, p Patience,
+	ctx context.Context, id string, named *api.Caller, p WaitOptions,
 ) (api.Operation, error) {
 	read := func(ctx context.Context) (api.Operation, error) { return s.Get(ctx, id, named) }
 	return awaitResult(ctx, s, p, read, func(o api.Operation) (string, driver.Progress, bool) {
@@ -43,7 +43,7 @@ func (s *Session) WaitForOperation(
 // state extracts the operation to watch and the progress seen so far. Between reads, awaitResult sleeps on the gate's
 // waiter for that operation.
 func awaitResult[T any](
-	ctx context.Context, s *Session, opts Patience,
+	ctx context.Context, s *Session, opts WaitOptions,
 	read func(context.Context) (T, error),
 	state func(T) (operationID string, seen driver.Progress, pending bool),
 ) (T, error) {

@@ -20,7 +20,7 @@ const (
 	Rejected     = "rejected"     // the provider's credentials don't work
 	NeverRan     = desk.NeverRan  // an approved request expired before its action started
 	Stopped      = "stopped"      // an operator revoked an approval request
-	Twice        = "twice"        // two successes with different results
+	Diverged     = "twice"        // two successes with different results
 	Mismatched   = "mismatched"   // settled, and a success was reported for another intent or caller
 	Reversed     = "reversed"     // the provider reported a failure after its success
 	Contradicted = "contradicted" // any other conflict between a success and a failure
@@ -106,23 +106,23 @@ func (s *Session) readRow(ctx context.Context, id driver.OperationID) (Row, driv
 
 func (s *Session) stateOf(b driver.Brief, now time.Time) string {
 	switch {
-	case b.Status.Open() && s.viewOf(b, now) == NeedsPerson:
+	case b.Status.Open() && s.viewOf(b, now) == NeedsOperator:
 		return Stalled
 	case b.Status.Open():
 		return InProgress
 	case b.Marks == 0 || !b.Status.Settled():
 		return b.Status.String()
 	case b.Marks&driver.Diverged != 0:
-		return Twice
+		return Diverged
 	case b.Marks&driver.Mismatched != 0:
 		return Mismatched
 	}
 	return Contradicted
 }
 
-// A Story is the detail view of an operation or an unused grant: its state, its history, and the actions available to
-// the session.
-type Story struct {
+// An OperationDetail is the detail view of an operation or an unused grant: its state, its history, and the actions
+// available to the session.
+type OperationDetail struct {
 	Row
 	Operation admin.Operation // zero if the grant wasn't used
 	Events    []admin.Event
@@ -132,17 +132,17 @@ type Story struct {
 	Revocation          *api.Revocation // the input to Revoke, without a reason; nil if the session can't revoke
 }
 
-// Story returns the detail view for an operation ID. It requires Audit.
-func (s *Session) Story(ctx context.Context, operationID string) (Story, error) {
+// OperationDetail returns the detail view for an operation ID. It requires Audit.
+func (s *Session) OperationDetail(ctx context.Context, operationID string) (OperationDetail, error) {
 	id, err := parseID(operationID)
-	if err = cmp.Or(s.Need(Audit), err); err != nil {
-		return Story{}, err
+	if err = cmp.Or(s.Require(Audit), err); err != nil {
+		return OperationDetail{}, err
 	}
 	row, known, err := s.readRow(ctx, id)
 	if err != nil {
-		return Story{}, err
+		return OperationDetail{}, err
 	}
-	story := Story{Row: row, Now: known.Now}
+	story := OperationDetail{Row: row, Now: known.Now}
 	// Show a tool call's arguments in the order in which the tool receives them.
 	if q := known.Request; q != nil && q.Ordered != "" && q.Intent == row.Intent {
 		story.Intent.Details = q.Ordered
@@ -169,7 +169,7 @@ func grantHistory(known driver.Known) (events []admin.Event) {
 	if known.Request == nil {
 		return []admin.Event{{At: known.Grant.IssuedAt, What: "approved", Source: known.Grant.By}}
 	}
-	for _, e := range rules.RequestEvents(known, rules.LastRuled(known.Request.Log).Rule) {
+	for _, e := range rules.RequestEvents(known, rules.LastEntryWithRule(known.Request.Log).Rule) {
 		events = append(events, admin.Event(e))
 	}
 	return events

@@ -28,7 +28,7 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 		if err != nil {
 			return api.Operation{}, err
 		}
-		return viewIfFor(op, body.Caller)
+		return viewIfCallerMatches(op, body.Caller)
 	}
 	r, err := s.parseRequest(body)
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Session) Get(ctx context.Context, operationID string, named *api.Caller
 		if err != nil {
 			return api.Operation{}, err
 		}
-		return viewIfFor(op, named)
+		return viewIfCallerMatches(op, named)
 	}
 	caller, err := s.authorize(Execute, named)
 	id, parseErr := parseID(operationID)
@@ -90,9 +90,9 @@ func (s *Session) parseRequest(body api.Request) (r core.Request, err error) {
 	return r, err
 }
 
-// viewIfFor is viewOperation for a direct session. Like a server, it returns ErrNotFound if the call names another
-// principal or tenant.
-func viewIfFor(o driver.Operation, named *api.Caller) (api.Operation, error) {
+// viewIfCallerMatches is viewOperation for a direct session. Like a server, it returns ErrNotFound if the call names
+// another principal or tenant.
+func viewIfCallerMatches(o driver.Operation, named *api.Caller) (api.Operation, error) {
 	if named == nil || o.Erased != nil {
 		return viewOperation(o, nil)
 	}

@@ -35,7 +35,7 @@ func writeRandomHistory(t *testing.T, now *time.Time) *memstore.Store {
 	ctx, random := t.Context(), rand.New(rand.NewPCG(1, 2))
 	policy := access.Policy{Rules: []desk.Rule{{Kind: "pay", StartWithin: requestLifetime}}}
 	bob := access.Direct(ctx, store, access.DirectOptions{User: "bob", Policy: policy})
-	alice := api.By(pawl.Caller{Principal: "alice"})
+	alice := api.FromCaller(pawl.Caller{Principal: "alice"})
 	// Many steps are rejected, for example because the request has ended.
 	for range 1200 {
 		*now = now.Add(time.Duration(random.Int64N(60)) * time.Minute)

@@ -47,7 +47,7 @@ func (p Policy) Open(
 // restrictions apply even if it returns an error.
 func (p Policy) applyTo(gate *core.Gate) (*desk.Desk, error) {
 	gate.AllowOnly(p.OnlyKinds)
-	gate.RefuseTasks(p.ServerKinds)
+	gate.DisableTasks(p.ServerKinds)
 	d, err := desk.New(gate, p.Rules)
 	if err != nil {
 		return nil, err

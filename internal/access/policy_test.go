@@ -69,7 +69,7 @@ func admitTask(ctx context.Context, s *access.Session, key, kind string) error {
 	_, err := s.AdmitTask(ctx, api.TaskRequest{Request: api.Request{
 		Under:  api.Under{"key": key},
 		Intent: &api.Intent{Kind: kind, Details: []byte("{}")},
-		From:   api.By(pawl.Caller{Principal: "alice"}),
+		From:   api.FromCaller(pawl.Caller{Principal: "alice"}),
 	}})
 	return err
 }

@@ -18,7 +18,7 @@ type RequestQuery struct {
 	Tenant string
 }
 
-func (s *Session) authorizeSearch(q RequestQuery) (*desk.Desk, desk.Person, error) {
+func (s *Session) authorizeSearch(q RequestQuery) (*desk.Desk, desk.User, error) {
 	d, by, err := s.authorizeApprovals(s.readPermission(), nil)
 	if err != nil || q.Tenant == "" {
 		return d, by, err
@@ -27,14 +27,17 @@ func (s *Session) authorizeSearch(q RequestQuery) (*desk.Desk, desk.Person, erro
 	return d.Within(limits), by, limits.Validate()
 }
 
-// SearchRequests is like Reviews. If cutAt isn't zero, the scan reached its limit among the requests from that time.
-func (s *Session) SearchRequests(ctx context.Context, q RequestQuery) (_ api.ReviewList, cutAt time.Time, _ error) {
+// SearchRequests is like Reviews. If truncatedAt isn't zero, the scan reached its limit among the requests from that
+// time.
+func (s *Session) SearchRequests(
+	ctx context.Context, q RequestQuery,
+) (_ api.ReviewList, truncatedAt time.Time, _ error) {
 	d, by, err := s.authorizeSearch(q)
 	if err != nil {
-		return api.ReviewList{}, cutAt, err
+		return api.ReviewList{}, truncatedAt, err
 	}
 	page, err := d.List(ctx, by, q.Query)
-	return s.viewReviews(page, nil), page.CutAt, err
+	return s.viewReviews(page, nil), page.TruncatedAt, err
 }
 
 // CountRequests counts the pending requests on all pages of SearchRequests.
@@ -51,7 +54,7 @@ func (s *Session) CountRequests(ctx context.Context, q RequestQuery) (approvals.
 // the status. Pass only a request that the session has read.
 func (s *Session) StateOf(ctx context.Context, r approvals.Review) (string, error) {
 	status, _ := rules.ParseStatus(r.Status)
-	err := s.Need(s.readPermission())
+	err := s.Require(s.readPermission())
 	canSayMore := status.Open() || r.DuplicateSuspected || r.Status == rules.RequestExpired
 	if err != nil || r.OperationID == "" || !canSayMore {
 		return r.Status, err

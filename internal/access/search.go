@@ -17,16 +17,16 @@ import (
 const (
 	searchPageSize  = 30
 	maxScannedRows  = 10_000
-	maxExtendedRows = 100_000 // replaces maxScannedRows if Query.Further is set
+	maxExtendedRows = 100_000 // replaces maxScannedRows if Query.ExtendScan is set
 	maxCandidateIDs = 20      // applies separately to grants and to keys; see candidateIDs
 )
 
 // Values of Query.View. A view can also be a status, or "" for all operations.
 const (
-	NeedsPerson = "person"   // unsettled operations that need an operator, including stalled ones
-	InProgress  = "progress" // open operations that aren't stalled
-	Disputed    = "disputed" // operations that are marked because of conflicting reports
-	Unused      = "unused"   // unused grants
+	NeedsOperator = "person"   // unsettled operations that need an operator, including stalled ones
+	InProgress    = "progress" // open operations that aren't stalled
+	Disputed      = "disputed" // operations that are marked because of conflicting reports
+	Unused        = "unused"   // unused grants
 )
 
 // A Query is the input to Search. Zero fields match everything.
@@ -36,21 +36,21 @@ type Query struct {
 	Kind, Tenant, Principal string
 	Since, Until            time.Time
 	Cursor                  string
-	Further                 bool // scan up to maxExtendedRows
+	ExtendScan              bool // scan up to maxExtendedRows
 }
 
-// Found is one page of search results, newest first.
-type Found struct {
-	Rows  []Row
-	Exact []Row // operations and unused grants of any age whose name or ID equals the text, unless in Rows
-	Now   time.Time
-	Next  string    // the next page's cursor; hide it from the user, as it can identify a row outside the limits
-	Cut   time.Time // if not zero, the scan reached its row limit, and covers only the rows since this time
+// SearchPage is one page of search results, newest first.
+type SearchPage struct {
+	Rows        []Row
+	Exact       []Row // operations and unused grants of any age whose name or ID equals the text, unless in Rows
+	Now         time.Time
+	Next        string    // the next page's cursor; hide it from the user, as it can identify a row outside the limits
+	TruncatedAt time.Time // if not zero, the scan reached its row limit, and covers only the rows since this time
 }
 
 // Search finds operations or unused grants by scanning a bounded number of rows. The first page also has exact matches
 // of any age. It requires Audit.
-func (s *Session) Search(ctx context.Context, q Query) (found Found, err error) {
+func (s *Session) Search(ctx context.Context, q Query) (found SearchPage, err error) {
 	if found.Now, err = s.storeTime(ctx, Audit); err != nil {
 		return found, err
 	}
@@ -71,7 +71,7 @@ func (s *Session) Search(ctx context.Context, q Query) (found Found, err error) 
 	}
 	if len(briefs) > searchPageSize {
 		briefs, found.Next = briefs[:searchPageSize], briefs[searchPageSize-1].Cursor()
-	} else if found.Cut = scannedSince(end); end != nil {
+	} else if found.TruncatedAt = scannedSince(end); end != nil {
 		found.Next = end.Cursor()
 	}
 	if found.Rows, err = s.buildRows(ctx, briefs, found.Now); err != nil || q.Text == "" || q.Cursor != "" {
@@ -86,7 +86,7 @@ func (s *Session) Search(ctx context.Context, q Query) (found Found, err error) 
 
 // storeTime checks a permission, and returns the store's current time, which comes with every read.
 func (s *Session) storeTime(ctx context.Context, permission string) (time.Time, error) {
-	if err := s.Need(permission); err != nil {
+	if err := s.Require(permission); err != nil {
 		return time.Time{}, err
 	}
 	known, err := s.gates.store.Find(ctx, driver.OperationID{})
@@ -98,7 +98,7 @@ func (s *Session) storeTime(ctx context.Context, permission string) (time.Time, 
 // otherwise nil.
 func (s *Session) scanRows(ctx context.Context, q Query, visit func(driver.Brief) bool) (*driver.Position, error) {
 	limits, left := s.credential.Limits, maxScannedRows
-	if q.Further {
+	if q.ExtendScan {
 		left = maxExtendedRows
 	}
 	scan := driver.Scan{Of: driver.AllOperations, Cursor: q.Cursor}
@@ -108,7 +108,7 @@ func (s *Session) scanRows(ctx context.Context, q Query, visit func(driver.Brief
 	switch q.View {
 	case Unused:
 		scan.Of = driver.AllGrants
-	case NeedsPerson, InProgress:
+	case NeedsOperator, InProgress:
 		// Read them in one store call, because each call sorts all unsettled operations.
 		scan.Of, scan.Limit = driver.UnsettledOperations, maxScannedRows
 	case Disputed:
@@ -158,7 +158,7 @@ func (s *Session) matchesQuery(q Query, b driver.Brief, now time.Time) bool {
 	return is(q.View, s.viewOf(b, now)) || q.View == b.Status.String()
 }
 
-// viewOf returns NeedsPerson, InProgress, or the settled status of an operation. All lists and counts use it.
+// viewOf returns NeedsOperator, InProgress, or the settled status of an operation. All lists and counts use it.
 func (s *Session) viewOf(b driver.Brief, now time.Time) string {
 	stalled := rules.IsStalled(b.Status, b.RecoverAt, now, s.gates.store.Identity().Timings)
 	switch {
@@ -167,7 +167,7 @@ func (s *Session) viewOf(b driver.Brief, now time.Time) string {
 	case b.Status.Open() && !stalled:
 		return InProgress
 	}
-	return NeedsPerson
+	return NeedsOperator
 }
 
 // candidateIDs collects the operation IDs that the search text would have as a key or a grant ID.

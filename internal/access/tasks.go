@@ -93,7 +93,7 @@ func viewAdmitted(task core.Task, created bool, watch wait.Stopwatch) (v api.Tas
 // returns ErrNotOwner.
 func (s *Session) StartTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
 	token := rules.Token(body.Token)
-	if err := cmp.Or(s.Need(Execute), s.checkTaskToken(operationID, token)); err != nil {
+	if err := cmp.Or(s.Require(Execute), s.checkTaskToken(operationID, token)); err != nil {
 		return api.Task{}, err
 	}
 	watch := wait.Start()
@@ -119,7 +119,7 @@ func (s *Session) StartTask(ctx context.Context, operationID string, body api.Ta
 // flight.
 func (s *Session) ConfirmTask(ctx context.Context, operationID string, body api.TaskStart) (api.Task, error) {
 	token := rules.Token(body.Token)
-	if err := s.Need(Execute); err != nil {
+	if err := s.Require(Execute); err != nil {
 		return api.Task{}, err
 	}
 	if err := s.checkTaskToken(operationID, token); err != nil {
@@ -141,7 +141,7 @@ func (s *Session) ConfirmTask(ctx context.Context, operationID string, body api.
 // route that version 0.4 uses calls it.
 func (s *Session) TaskStatus(ctx context.Context, operationID string, body api.TaskStart) (api.TaskStatus, error) {
 	token := rules.Token(body.Token)
-	if err := s.Need(Execute); err != nil {
+	if err := s.Require(Execute); err != nil {
 		return api.TaskStatus{}, err
 	}
 	if err := s.checkTaskToken(operationID, token); err != nil {
@@ -157,7 +157,7 @@ func (s *Session) TaskStatus(ctx context.Context, operationID string, body api.T
 func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api.WaitingList, error) {
 	list := api.WaitingList{Waiting: []api.WaitingTask{}}
 	for _, permission := range []string{Execute, OnBehalf, Evidence} {
-		if err := s.Need(permission); err != nil {
+		if err := s.Require(permission); err != nil {
 			return list, err
 		}
 	}
@@ -188,11 +188,11 @@ func (s *Session) WaitingTasks(ctx context.Context, body api.WaitingFilter) (api
 func (s *Session) ReportTask(ctx context.Context, operationID string, body api.TaskReport) (api.Operation, error) {
 	token := rules.Token(body.Token)
 	out, err := body.Outcome.Read(api.Succeeded, api.Failed, api.NotSent, api.Unknown, api.NeedsReconciliation)
-	if err = cmp.Or(s.Need(Execute), err, s.checkTaskToken(operationID, token)); err != nil {
+	if err = cmp.Or(s.Require(Execute), err, s.checkTaskToken(operationID, token)); err != nil {
 		return api.Operation{}, err
 	}
 	if body.Outcome.Status == api.NeedsReconciliation {
-		return viewOperation(s.gates.tasks.HandOverTask(ctx, token, out.Reason))
+		return viewOperation(s.gates.tasks.EscalateTask(ctx, token, out.Reason))
 	}
 	return viewOperation(s.gates.tasks.ReportTask(ctx, token, out))
 }
@@ -215,7 +215,7 @@ func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Ta
 	// Recovery doesn't act for a user, so the credential's name can stand in for a missing principal.
 	worker.credential.Caller.Principal = cmp.Or(s.credential.Caller.Principal, s.credential.Name)
 	by, err := worker.authorize(Execute, body.Caller)
-	switch err = cmp.Or(err, s.Need(OnBehalf)); { // [S1]
+	switch err = cmp.Or(err, s.Require(OnBehalf)); { // [S1]
 	case err != nil:
 		return nil, err
 	case len(body.Kinds) == 0: // a default of all kinds would include those that the worker can't perform
@@ -248,7 +248,7 @@ func viewTask(t core.Task, watch wait.Stopwatch) (v api.Task) {
 
 // KindSettings returns the settings that apply to a kind's tasks. It requires Execute, and doesn't read the store.
 func (s *Session) KindSettings(_ context.Context, kind string) (api.KindSettings, error) {
-	if err := s.Need(Execute); err != nil {
+	if err := s.Require(Execute); err != nil {
 		return api.KindSettings{}, err
 	}
 	finishWithin, idempotent, err := s.gates.tasks.TaskSettings(kind)

@@ -51,7 +51,7 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 // FindToolCalls returns the requests of any age that can still affect a tool call. It requires Execute, and returns
 // only requests that Review can return.
 func (s *Session) FindToolCalls(ctx context.Context, body api.ToolCallSearch) (api.ToolCalls, error) {
-	if err := s.Need(Execute); err != nil {
+	if err := s.Require(Execute); err != nil {
 		return api.ToolCalls{}, err
 	}
 	unfinished, err := s.findUnfinishedCalls(ctx, body)

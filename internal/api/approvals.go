@@ -44,7 +44,7 @@ type AskBody struct {
 
 // AskOf converts an approval request to its request body.
 func AskOf(r approvals.Request) (body Ask, err error) {
-	body = Ask{ID: r.ID, Why: r.Why, From: By(r.For), Wait: max(r.Wait, 0)}
+	body = Ask{ID: r.ID, Why: r.Why, From: FromCaller(r.For), Wait: max(r.Wait, 0)}
 	body.Intent, err = IntentOf(r.Intent)
 	return body, err
 }

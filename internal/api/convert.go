@@ -16,9 +16,9 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// By returns a From that names c. For the zero Caller, it returns an empty From, which selects the caller that the
-// credential belongs to.
-func By(c pawl.Caller) From {
+// FromCaller returns a From that names c. For the zero Caller, it returns an empty From, which selects the caller that
+// the credential belongs to.
+func FromCaller(c pawl.Caller) From {
 	if reflect.ValueOf(c).IsZero() {
 		return From{}
 	}
@@ -69,7 +69,7 @@ func RequestOf(r pawl.Request) (body Request, err error) {
 	if body.Under, err = UnderOf(r.Under, r.Caller); err != nil {
 		return body, err
 	}
-	body.From = By(r.Caller)
+	body.From = FromCaller(r.Caller)
 	if r.Intent != nil {
 		body.Intent = new(Intent)
 		*body.Intent, err = IntentOf(r.Intent)
@@ -150,12 +150,12 @@ func ResolutionOf(r admin.Resolution) Resolution {
 	if r.Succeeded {
 		out = rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(r.Result)}
 	}
-	return Resolution{OutcomeOf(out), r.Reason, r.MayStillRun, By(pawl.Caller{Principal: r.By})}
+	return Resolution{OutcomeOf(out), r.Reason, r.MayStillRun, FromCaller(pawl.Caller{Principal: r.By})}
 }
 
 // ApprovalOf returns the request body that issues a grant for a. If signed is true, it requests a signed grant.
 func ApprovalOf(a pawl.Approval, signed bool) (body Approval, err error) {
-	body = Approval{ID: a.ID, Signed: signed, From: By(pawl.Caller{Principal: a.By})}
+	body = Approval{ID: a.ID, Signed: signed, From: FromCaller(pawl.Caller{Principal: a.By})}
 	body.For.Principal, body.For.Tenant, body.For.IdentityProvider = a.For.Principal, a.For.Tenant,
 		a.For.IdentityProvider
 	if a.Lifetime != 0 {

@@ -35,14 +35,14 @@ type csvWriter struct {
 	withoutAmount map[string]int  // numbers of actions, by kind
 }
 
-// Written describes what an export has written.
-type Written struct {
+// ExportStats describes what an export has written.
+type ExportStats struct {
 	Rows int
 	// MissingAmounts counts the actions that have no amount. It omits a kind of tool calls if none of them has one.
 	MissingAmounts int
 }
 
-// MissingAmountsField is the HTTP trailer that has Written.MissingAmounts.
+// MissingAmountsField is the HTTP trailer that has ExportStats.MissingAmounts.
 const MissingAmountsField = "Pawl-Missing-Amounts"
 
 func (t *csvWriter) countAmount(kind, amount string) {
@@ -52,8 +52,8 @@ func (t *csvWriter) countAmount(kind, amount string) {
 	}
 }
 
-func (t *csvWriter) written() Written {
-	w := Written{Rows: t.rows}
+func (t *csvWriter) written() ExportStats {
+	w := ExportStats{Rows: t.rows}
 	for kind, n := range t.withoutAmount {
 		if t.hasAmounts[kind] {
 			w.MissingAmounts += n
@@ -82,7 +82,7 @@ func (t *csvWriter) writePage(rows [][]string) error {
 // page. It returns what it has written, even along with an error.
 func WriteCSV(
 	ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (OperationList, error), f admin.Filter,
-) (Written, error) {
+) (ExportStats, error) {
 	if f.Since.IsZero() {
 		f.Since = time.Unix(0, 0) // list returns the approvers only if the filter has a time range
 	}
@@ -157,7 +157,7 @@ func HasPeriod(f approvals.Filter) bool { return !f.Since.IsZero() || !f.Until.I
 // Requests can move in the list during the export. One that stops being pending can appear again on a later page, so
 // requests that were already written are skipped. One that is requested again moves to the start, so a second pass
 // rereads the first pages, unless f has a cursor.
-func WriteReviewsCSV(w io.Writer, f approvals.Filter, list RequestLister) (Written, error) {
+func WriteReviewsCSV(w io.Writer, f approvals.Filter, list RequestLister) (ExportStats, error) {
 	table := newCSVWriter(w,
 		"operation_id", "id", "status", "kind", "for", "tenant", "identity_provider",
 		"at", "what", "by", "credential", "answer", "own", "effect", "why", "rule", "details",
@@ -232,7 +232,7 @@ func formatEventRows(r approvals.Review, events []admin.Event) (rows [][]string)
 // WriteAdminLogCSV is like WriteCSV, but exports the audit log.
 func WriteAdminLogCSV(
 	ctx context.Context, w io.Writer, list func(context.Context, admin.LogFilter) (AdminLog, error), f admin.LogFilter,
-) (Written, error) {
+) (ExportStats, error) {
 	table := newCSVWriter(w, "at", "what", "by", "operation_id", "kind", "change")
 	for {
 		page, err := list(ctx, f)

@@ -32,11 +32,11 @@ type Export struct {
 	// logged, because it can contain intent details.
 	Narrowed bool `json:"narrowed,omitempty"`
 
-	Rows     int  `json:"rows"`
-	BrokeOff bool `json:"broke_off,omitempty"` // an error interrupted the export
-	From          // who exported, if that isn't the credential's own caller
+	Rows        int  `json:"rows"`
+	Interrupted bool `json:"broke_off,omitempty"` // an error interrupted the export
+	From             // who exported, if that isn't the credential's own caller
 
-	MissingAmounts int `json:"-"` // as in Written; an older server would reject it
+	MissingAmounts int `json:"-"` // as in ExportStats; an older server would reject it
 }
 
 // Coverage says how far back an export is complete. Erased requests are missing regardless.
@@ -83,10 +83,10 @@ func ExportOfRequests(f approvals.Filter, tenant string) Export {
 
 // Ended returns a copy of e with the export's result. began is false if the request was rejected before any row was
 // written, in which case there is no export to log.
-func (e Export) Ended(w Written, err error) (_ Export, began bool) {
+func (e Export) Ended(w ExportStats, err error) (_ Export, began bool) {
 	e.Rows = w.Rows
 	e.MissingAmounts = w.MissingAmounts
-	e.BrokeOff = err != nil
+	e.Interrupted = err != nil
 	class := driver.ClassOf(err)
 	return e, w.Rows > 0 || class != driver.ErrInvalid && class != driver.ErrRefused
 }

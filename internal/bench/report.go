@@ -14,10 +14,10 @@ import (
 
 // Report describes a store's throughput, latency, and bottlenecks.
 type Report struct {
-	Rates      []Rate `json:"rates"`
-	Alone      string `json:"limit_of_one_caller"`   // explains the bottleneck with one caller
-	Together   string `json:"limit_of_many_callers"` // explains the bottleneck at the highest concurrency
-	Operations int    `json:"operations"`            // number of distinct operations, each performed once
+	Rates             []Rate `json:"rates"`
+	SingleCallerLimit string `json:"limit_of_one_caller"`   // explains the bottleneck with one caller
+	ConcurrentLimit   string `json:"limit_of_many_callers"` // explains the bottleneck at the highest concurrency
+	Operations        int    `json:"operations"`            // number of distinct operations, each performed once
 }
 
 // Rate is the throughput and latency at one level of concurrency.
@@ -64,9 +64,9 @@ func (report *Report) Measure(ctx context.Context, s driver.Store, total time.Du
 		report.Rates = append(report.Rates,
 			Rate{n, int(Quantile(r.Rates, 0.5)), latencyMillis(r, 0.5), latencyMillis(r, 0.99)})
 		if n == 1 {
-			report.Alone = describeSingleCallerLimit(latencyMillis(r, 0.5), latencyMillis(results[1], 0.5))
+			report.SingleCallerLimit = describeSingleCallerLimit(latencyMillis(r, 0.5), latencyMillis(results[1], 0.5))
 		}
-		report.Together = describeConcurrentLimit(n, cpus, runtime.NumCPU())
+		report.ConcurrentLimit = describeConcurrentLimit(n, cpus, runtime.NumCPU())
 	}
 	if report.Operations += operation.Started(); report.Operations != gate.Calls() {
 		return fmt.Errorf("%d operations led to %d provider calls; please report this",

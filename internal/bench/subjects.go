@@ -86,8 +86,8 @@ func (p *Pawl) Granted() *Subject {
 	}
 }
 
-// Refused returns a workload that measures rejections. Each request names a different grant that doesn't exist.
-func (p *Pawl) Refused() *Subject {
+// Rejected returns a workload that measures rejections. Each request names a different grant that doesn't exist.
+func (p *Pawl) Rejected() *Subject {
 	return &Subject{Name: "Pawl, a new rejection", Do: func(ctx context.Context, n int) error {
 		err := p.execute(ctx, pawl.Grant{ID: fmt.Sprint("none-", n)})
 		if errors.Is(err, pawl.ErrRefused) {

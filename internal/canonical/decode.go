@@ -73,7 +73,7 @@ func convertDecodeError(raw []byte, err error) error {
 	}
 	reason := ReasonWrongType
 	if errors.Is(err, jsonv2.ErrUnknownName) {
-		reason = ReasonUnknownMember
+		reason = ReasonUnknownField
 	}
 	return newError(reason, int(semantic.ByteOffset), semantic.JSONPointer)
 }

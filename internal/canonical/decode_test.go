@@ -70,11 +70,11 @@ func TestDecodeRejectsInvalidInputWithoutWriting(t *testing.T) {
 		want       canonical.Reason
 		pointer    string
 	}{
-		{"unknown member", `{"kind":"a","more":1}`, canonical.ReasonUnknownMember, "/more"},
-		{"unknown member below", `{"caller":{"principal":"p","x":1}}`, canonical.ReasonUnknownMember, "/caller/x"},
-		{"other letter case", `{"Kind":"a"}`, canonical.ReasonUnknownMember, "/Kind"},
-		{"underscore added", `{"ki_nd":"a"}`, canonical.ReasonUnknownMember, "/ki_nd"},
-		{"both letter cases", `{"kind":"a","KIND":"b"}`, canonical.ReasonUnknownMember, "/KIND"},
+		{"unknown member", `{"kind":"a","more":1}`, canonical.ReasonUnknownField, "/more"},
+		{"unknown member below", `{"caller":{"principal":"p","x":1}}`, canonical.ReasonUnknownField, "/caller/x"},
+		{"other letter case", `{"Kind":"a"}`, canonical.ReasonUnknownField, "/Kind"},
+		{"underscore added", `{"ki_nd":"a"}`, canonical.ReasonUnknownField, "/ki_nd"},
+		{"both letter cases", `{"kind":"a","KIND":"b"}`, canonical.ReasonUnknownField, "/KIND"},
 		{"duplicate", `{"kind":"a","kind":"b"}`, canonical.ReasonDuplicate, "/kind"},
 		{"duplicate by escape", `{"kind":"a","\u006bind":"b"}`, canonical.ReasonDuplicate, "/kind"},
 		{"duplicate in a raw member", `{"details":{"a":1,"a":1}}`, canonical.ReasonDuplicate, "/details/a"},

@@ -16,19 +16,19 @@ type Reason string
 
 // The reasons for rejecting a document.
 const (
-	ReasonTooLarge      Reason = "too-large"        // exceeds the size limit
-	ReasonSyntax        Reason = "syntax"           // not JSON (RFC 8259), or truncated
-	ReasonTrailing      Reason = "trailing-data"    // something other than white space after the object
-	ReasonNotObject     Reason = "not-an-object"    // the top-level value isn't an object
-	ReasonTooDeep       Reason = "too-deep"         // nested deeper than MaxDepth
-	ReasonDuplicate     Reason = "duplicate-member" // a name twice in one object, compared after unescaping
-	ReasonNumber        Reason = "number-not-exact" // canonicalization would change the decimal value
-	ReasonUTF8          Reason = "invalid-utf8"     // invalid UTF-8
-	ReasonSurrogate     Reason = "lone-surrogate"   // an unpaired surrogate escape, such as \ud800
-	ReasonNoncharacter  Reason = "noncharacter"     // such as U+FFFE or U+FDD0 (RFC 7493, section 2.1)
-	ReasonNUL           Reason = "nul-character"    // U+0000, escaped or not
-	ReasonUnknownMember Reason = "unknown-member"   // Decode only: unknown field (names are case-sensitive)
-	ReasonWrongType     Reason = "wrong-type"       // Decode only: the value, or null, doesn't fit the field's type
+	ReasonTooLarge     Reason = "too-large"        // exceeds the size limit
+	ReasonSyntax       Reason = "syntax"           // not JSON (RFC 8259), or truncated
+	ReasonTrailing     Reason = "trailing-data"    // something other than white space after the object
+	ReasonNotObject    Reason = "not-an-object"    // the top-level value isn't an object
+	ReasonTooDeep      Reason = "too-deep"         // nested deeper than MaxDepth
+	ReasonDuplicate    Reason = "duplicate-member" // a name twice in one object, compared after unescaping
+	ReasonNumber       Reason = "number-not-exact" // canonicalization would change the decimal value
+	ReasonUTF8         Reason = "invalid-utf8"     // invalid UTF-8
+	ReasonSurrogate    Reason = "lone-surrogate"   // an unpaired surrogate escape, such as \ud800
+	ReasonNoncharacter Reason = "noncharacter"     // such as U+FFFE or U+FDD0 (RFC 7493, section 2.1)
+	ReasonNUL          Reason = "nul-character"    // U+0000, escaped or not
+	ReasonUnknownField Reason = "unknown-member"   // Decode only: unknown field (names are case-sensitive)
+	ReasonWrongType    Reason = "wrong-type"       // Decode only: the value, or null, doesn't fit the field's type
 )
 
 // maxPointerLength limits Error.Pointer, in bytes, because the sender controls the field names.

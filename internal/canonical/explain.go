@@ -31,7 +31,7 @@ func (e *Error) Explain(raw []byte) string {
 	case trailingCommaPattern.Match(rest) ||
 		bytes.HasSuffix(before, []byte(",")) && (next == '}' || next == ']'):
 		cause = "delete the comma after the last value"
-	case next != '"' && spelling.Stray(string(next)) != "":
+	case next != '"' && spelling.StrayChar(string(next)) != "":
 		cause = "there is " + spelling.Describe(next) + "; JSON needs straight double quotes and plain spaces"
 	case unquotedNamePattern.Match(raw):
 		cause = "names need double quotes, which a shell can remove"
@@ -44,10 +44,10 @@ var (
 	unquotedNamePattern  = regexp.MustCompile(`^\s*\{\s*\pL`)
 )
 
-// OtherType finds the first field that exists in both JSON documents but has a different type in each. It returns the
-// field's path, such as "lines.0.amount", and the two types, such as "a number" and "text". The path is empty if there
-// is no such field, or if either document is invalid.
-func OtherType(a, b []byte) (path, inA, inB string) {
+// FirstTypeMismatch finds the first field that exists in both JSON documents but has a different type in each. It
+// returns the field's path, such as "lines.0.amount", and the two types, such as "a number" and "text". The path is
+// empty if there is no such field, or if either document is invalid.
+func FirstTypeMismatch(a, b []byte) (path, inA, inB string) {
 	var x, y any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return "", "", ""

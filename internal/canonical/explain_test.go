@@ -43,7 +43,7 @@ func TestExplainNamesCommonSyntaxErrors(t *testing.T) {
 				t.Fatalf("%q: got %s, want %q", raw, got, c.cause)
 			}
 		}
-		path, a, b := OtherType([]byte(strings.Replace(text, `"`+amount+`"`, amount, 1)), want)
+		path, a, b := FirstTypeMismatch([]byte(strings.Replace(text, `"`+amount+`"`, amount, 1)), want)
 		if !strings.HasPrefix(path, "lines.") || !strings.HasSuffix(path, "."+name) || a != "a number" || b != "text" {
 			t.Errorf("%s without quotes: %q is %s and %s", amount, path, a, b)
 		}
@@ -54,7 +54,7 @@ func TestOtherTypeDoesNotCopyNameForEachValue(t *testing.T) {
 	document := []byte(`{"` + strings.Repeat("a", 64<<10) + `":[` + strings.Repeat("0,", 1000) + `0]}`)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	OtherType(document, document)
+	FirstTypeMismatch(document, document)
 	runtime.ReadMemStats(&after)
 	if n := after.TotalAlloc - before.TotalAlloc; n > 100*uint64(len(document)) {
 		t.Errorf("allocated %d bytes for a document of %d", n, len(document))

@@ -118,7 +118,7 @@ func (e *engine) runApprovedLoop() {
 	var running sync.WaitGroup
 	defer running.Wait()
 	start := g.newApprovedStarter(e.background, g.headStart(), &running)
-	g.approvedSlots.Keep(e.background, e.identity.Timings.RecoveryInterval, g.Kinds(), start, e.emitRoundError)
+	g.approvedSlots.RunFillLoop(e.background, e.identity.Timings.RecoveryInterval, g.Kinds(), start, e.emitRoundError)
 }
 
 // newApprovedStarter returns a Starter that runs approved actions with this gate's handlers.

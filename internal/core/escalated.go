@@ -16,15 +16,15 @@ import (
 // WaitingInterval is the interval between rounds of lookups for escalated operations.
 const WaitingInterval = 5 * time.Minute
 
-// Pace is a rate limiter that allows one round of lookups per WaitingInterval, however often an application runs a
-// recovery pass. The zero value allows the first round immediately.
-type Pace struct {
+// LookupThrottle is a rate limiter that allows one round of lookups per WaitingInterval, however often an application
+// runs a recovery pass. The zero value allows the first round immediately.
+type LookupThrottle struct {
 	mu   sync.Mutex
 	last wait.Stopwatch
 }
 
 // Due reports whether a round may begin now. If so, it starts the next interval.
-func (p *Pace) Due() bool {
+func (p *LookupThrottle) Due() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.last.Elapsed() < WaitingInterval {

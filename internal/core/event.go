@@ -134,5 +134,5 @@ func (g *Gate) WarnOfOmittedFields(ctx context.Context, intent any) {
 	g.omittedFields.Log(ctx, g.log, intent)
 }
 
-// Tell emits an event to the gate's logger and its OnEvent callback.
-func (g *Gate) Tell(ctx context.Context, e Event) { g.emitEvent(ctx, e) }
+// Emit emits an event to the gate's logger and its OnEvent callback.
+func (g *Gate) Emit(ctx context.Context, e Event) { g.emitEvent(ctx, e) }

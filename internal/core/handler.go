@@ -14,9 +14,9 @@ import (
 
 // A Call is the input to a handler's functions.
 type Call struct {
-	Operation driver.Operation
-	Attempt   int  // 1 for the first owner; increases with each takeover
-	Kept      *any // carries a value from Precheck to Perform; may be nil
+	Operation     driver.Operation
+	Attempt       int  // 1 for the first owner; increases with each takeover
+	PrecheckValue *any // carries a value from Precheck to Perform; may be nil
 }
 
 // A Handler performs one kind of action by calling an external system, the provider. Only Kind and Perform are

@@ -8,13 +8,13 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// ExecuteHere is like ExecuteFunc, but runs perform on the caller's goroutine, as an HTTP handler requires. perform
-// never runs after ExecuteHere has returned, and a panic in it propagates to the caller. Canceling ctx has no effect.
+// ExecuteInline is like ExecuteFunc, but runs perform on the caller's goroutine, as an HTTP handler requires. perform
+// never runs after ExecuteInline has returned, and a panic in it propagates to the caller. Canceling ctx has no effect.
 // The caller must have validated t.
 //
 // The request runs in the background. When it may call the provider, it passes the call back over an unbuffered
 // channel. If the request has already returned by then, the outcome is "not sent", so a retry can run the action.
-func (g *Gate) ExecuteHere(
+func (g *Gate) ExecuteInline(
 	ctx context.Context, r Request, t timings.Timings, perform func(context.Context, Call) rules.Outcome,
 ) (op driver.Operation, err error) {
 	calls, requestDone := make(chan func()), make(chan struct{})

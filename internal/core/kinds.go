@@ -11,7 +11,7 @@ import (
 // tasks.
 
 // KindsWithoutTasks returns the kinds that only the server may perform: those whose handlers set NoTasks, and those
-// passed to RefuseTasks.
+// passed to DisableTasks.
 func (g *Gate) KindsWithoutTasks() []string {
 	ofHandlers := slices.DeleteFunc(g.Kinds(), func(kind string) bool { return !g.handlers[kind].NoTasks })
 	return append(ofHandlers, g.serverOnlyKinds...)
@@ -26,8 +26,8 @@ func (g *Gate) CanPerform(i driver.Intent) error {
 	return nil
 }
 
-// RefuseTasks stops the gate from creating or recovering tasks of these kinds. Call it before any request.
-func (g *Gate) RefuseTasks(kinds []string) { g.serverOnlyKinds = kinds }
+// DisableTasks stops the gate from creating or recovering tasks of these kinds. Call it before any request.
+func (g *Gate) DisableTasks(kinds []string) { g.serverOnlyKinds = kinds }
 
 // filterTaskKinds validates kinds, and removes those that only the server may perform. It returns ErrRefused only if
 // that removes all of them, so a worker still recovers its other kinds after one has moved to the server.

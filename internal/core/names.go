@@ -18,7 +18,7 @@ import (
 // checkName never normalizes the name itself: an instance that doesn't do so would derive a different operation ID for
 // the same request [N1].
 func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Caller) error {
-	flaw := spelling.Flaw(use.Name)
+	flaw := spelling.DescribeNonNormalized(use.Name)
 	if flaw == "" {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Call
 		return err
 	}
 	normalized := use
-	normalized.Name = spelling.Clean(use.Name)
+	normalized.Name = spelling.Normalize(use.Name)
 	var advice string
 	switch known, err := exists(normalized); {
 	case err != nil:
@@ -73,5 +73,5 @@ func (g *Gate) logOtherCaller(ctx context.Context, t rules.Target, err error) er
 	}
 	g.log.WarnContext(ctx, message, "grant", t.Use.Name, "operation", t.ID.String(),
 		"principal", t.Caller.Principal, "tenant", t.Caller.Tenant, "identity_provider", t.Caller.IdentityProvider)
-	return other.Refusal
+	return other.Rejection
 }

@@ -132,8 +132,8 @@ func TestTaskGoesOnlyToAnAttemptThatMayRunIt(t *testing.T) { // [C3, O1]
 		t.Errorf("another attempt got the task after a call, with the error %v", err)
 	}
 
-	_, err = o.HandOverTask(t.Context(), second.Token, "no response")
+	_, err = o.EscalateTask(t.Context(), second.Token, "no response")
 	o.must(err)
-	_, err = o.HandOverTask(t.Context(), first.Token, "no response")
+	_, err = o.EscalateTask(t.Context(), first.Token, "no response")
 	o.wantRejection("a former owner's escalation", err, rules.ReasonNotOwner)
 }

@@ -43,13 +43,13 @@ func (g *Gate) newOwner(op driver.Operation, h *handler) *owner {
 		op:        op,
 		owned:     wait.Start(),
 		situation: rules.Situation{
-			Called:  op.Standing > 0 && !ownership.Holds(op),
-			Holds:   ownership.Holds(op),
-			Finds:   h.canLookUp(op),
-			Promise: h.Timings.Provider.Complete(),
-			Young:   op.OwnedSince.Before(op.CreatedAt.Add(h.timings.ExecutionLease)),
-			Overdue: !op.OwnedSince.Before(op.CallBy),
-			Reason:  op.Reason,
+			Called:        op.Standing > 0 && !ownership.HoldsPermit(op),
+			MayHoldPermit: ownership.HoldsPermit(op),
+			CanLookUp:     h.canLookUp(op),
+			Idempotent:    h.Timings.Provider.Complete(),
+			InFirstLease:  op.OwnedSince.Before(op.CreatedAt.Add(h.timings.ExecutionLease)),
+			Overdue:       !op.OwnedSince.Before(op.CallBy),
+			Reason:        op.Reason,
 		},
 	}
 }
@@ -63,7 +63,7 @@ func (o *owner) canUseInitialPermit(ctx context.Context, sinceAdmission wait.Sto
 	t := &o.handler.timings
 	validFor := rules.CallWithin(o.op, t, o.op.OwnedSince)
 	switch elapsed := sinceAdmission.Elapsed(); {
-	case !o.situation.Holds || elapsed > validFor || o.handler.pause.mayDelay():
+	case !o.situation.MayHoldPermit || elapsed > validFor || o.handler.pause.mayDelay():
 		return false
 	case elapsed <= t.FirstCallWithin:
 		return true
@@ -72,7 +72,7 @@ func (o *owner) canUseInitialPermit(ctx context.Context, sinceAdmission wait.Sto
 	// The insert was slow, so check that this process still owns the operation. Use a read: an extra write per delayed
 	// operation would add load to a store that is already slow [G1].
 	found, err := o.gate.find(wait.WithPriority(ctx), o.op.ID)
-	if err != nil || found.Operation == nil || !o.ownership.Holds(*found.Operation) {
+	if err != nil || found.Operation == nil || !o.ownership.HoldsPermit(*found.Operation) {
 		return false
 	}
 	_, err = rules.Confirm(*found.Operation, o.ownership, o.handler.Timings.Provider, found.Now)
@@ -89,7 +89,7 @@ func (o *owner) permitAndCall(ctx context.Context) (called bool) {
 		return false
 	}
 	if err := o.acquirePermit(ctx); err != nil {
-		o.applyStep(ctx, rules.WithoutPermission(o.situation, err))
+		o.applyStep(ctx, rules.StepWithoutPermit(o.situation, err))
 		return false
 	}
 	o.callProvider(ctx)
@@ -120,7 +120,7 @@ func (o *owner) acquirePermit(ctx context.Context) error {
 
 		// A write that returned an error may still have committed. Track that possibility, so that the owner releases
 		// the permit if it never makes the call.
-		o.situation.Holds = o.situation.Holds || !rules.IsVerdict(err)
+		o.situation.MayHoldPermit = o.situation.MayHoldPermit || !rules.IsVerdict(err)
 		switch {
 		case err == nil && sinceAttempt.Elapsed() <= rules.CallWithin(updated, t, now):
 			o.op = updated
@@ -146,7 +146,7 @@ func (o *owner) callProvider(ctx context.Context) {
 	}
 	start := wait.Start()
 	outcome, err := h.Call(ctx,
-		Call{Operation: op, Attempt: op.Takeovers + 1, Kept: o.precheckState}, h.timings.CallTimeout)
+		Call{Operation: op, Attempt: op.Takeovers + 1, PrecheckValue: o.precheckState}, h.timings.CallTimeout)
 	h.pause.observe(outcome, o.storeTime())
 	o.gate.emitEvent(ctx, Event{
 		Type: EventCall, Operation: op.ID, Kind: h.Kind,
@@ -161,10 +161,10 @@ func (o *owner) callProvider(ctx context.Context) {
 // applyStep carries out a recovery step that doesn't involve the provider: it refreshes o.op without writing, saves the
 // step's outcome, or escalates to an operator.
 func (o *owner) applyStep(ctx context.Context, step rules.Step) {
-	switch step.Move {
-	case rules.MoveLeave:
+	switch step.Type {
+	case rules.StepSkip:
 		o.op = o.gate.refreshOperation(ctx, o.op)
-	case rules.MoveReport:
+	case rules.StepReport:
 		o.saveOutcomeWithRetry(ctx, step.Outcome)
 	default:
 		o.escalate(ctx, step.Outcome.Reason)
@@ -177,7 +177,7 @@ func (o *owner) escalate(ctx context.Context, reason string) {
 	ownership := o.ownership
 	updated, err := o.gate.changeOperation(ctx, ownership.ID,
 		func(op driver.Operation, now time.Time) (driver.Change, error) {
-			return rules.HandOver(op, ownership, reason, now)
+			return rules.Escalate(op, ownership, reason, now)
 		})
 	if err != nil {
 		o.op = o.gate.refreshOperation(ctx, o.op)

@@ -30,7 +30,7 @@ func TestInitialPermitIsUnusableIfAnyCheckFails(t *testing.T) { // [O5, G6]
 		insertTakes time.Duration
 		invalidate  func(*owner, *fixedRead)
 	}{
-		"the insert had no permit": {fast, func(o *owner, _ *fixedRead) { o.situation.Holds = false }},
+		"the insert had no permit": {fast, func(o *owner, _ *fixedRead) { o.situation.MayHoldPermit = false }},
 		"the permit has expired":   {fast, func(o *owner, _ *fixedRead) { o.handler.timings.CallWithin = fast / 2 }},
 		"the kind is paused":       {fast, func(o *owner, _ *fixedRead) { o.handler.pause.observe(pause, time.Now()) }},
 		"the read fails":           {slow, func(_ *owner, s *fixedRead) { s.err = driver.ErrUnavailable }},
@@ -62,7 +62,7 @@ func TestReclaimAfterATakeoverYieldsOnlyTheFirstOwnership(t *testing.T) {
 	x := &execution{gate: &Gate{}, handler: &handler{}, fence: fence}
 	for _, status := range []driver.Status{driver.Admitted, driver.NeedsReconciliation} {
 		o := x.claimFirstOwnership(driver.Operation{Status: status, Fence: fence + 1, Permitted: fence, Standing: 1})
-		if o == nil || o.ownership.Fence != fence || o.situation.Called || !o.situation.Holds {
+		if o == nil || o.ownership.Fence != fence || o.situation.Called || !o.situation.MayHoldPermit {
 			t.Errorf("%v: got %+v, want the first owner, with an unused permit", status, o)
 		}
 	}

@@ -32,7 +32,7 @@ func (x *execution) claimFirstOwnership(op driver.Operation) *owner {
 		return nil
 	}
 	o := x.newOwner(op)
-	o.ownership, o.situation.Called, o.situation.Holds = ownership, false, true
+	o.ownership, o.situation.Called, o.situation.MayHoldPermit = ownership, false, true
 	return o
 }
 

@@ -53,7 +53,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm))
 		}
 		if !target.Signed.For.SameIdentity(target.Caller) {
-			return target, rules.NotFor(target.Caller, target.Signed.For,
+			return target, rules.WrapIfOtherCaller(target.Caller, target.Signed.For,
 				rules.Refused(rules.ReasonCaller, "the grant is for another caller"))
 		}
 		if r.Intent.Kind != "" && r.Intent != target.Signed.Intent {

@@ -120,10 +120,12 @@ func (s *Slots) Take(kind string) (release func()) {
 	})
 }
 
-// Keep calls Fill in rounds until ctx is done. After a round finishes or fails, it calls done with Fill's result, and
-// sleeps for interval. A round that outlasts interval restarts immediately with all kinds, so that one kind's backlog
-// doesn't stop the polling for the others.
-func (s *Slots) Keep(ctx context.Context, interval time.Duration, kinds []string, start Starter, done func(error)) {
+// RunFillLoop calls Fill in rounds until ctx is done. After a round finishes or fails, it calls done with Fill's
+// result, and sleeps for interval. A round that outlasts interval restarts immediately with all kinds, so that one
+// kind's backlog doesn't stop the polling for the others.
+func (s *Slots) RunFillLoop(ctx context.Context, interval time.Duration, kinds []string, start Starter,
+	done func(error),
+) {
 	for ctx.Err() == nil {
 		round, cancel := context.WithTimeout(ctx, interval)
 		err := s.Fill(round, kinds, start)

@@ -169,7 +169,9 @@ func (x *execution) takeOverTask(ctx context.Context, start bool) (t Task, fresh
 	if err != nil && !rules.IsVerdict(err) { // not a definite rejection
 		// The permit may have been written, but no caller will receive this token, so release the permit.
 		detachedCtx := context.WithoutCancel(ctx)
-		g.startWork(func() { o.applyStep(detachedCtx, rules.WithoutPermission(rules.Situation{Holds: true}, err)) })
+		g.startWork(func() {
+			o.applyStep(detachedCtx, rules.StepWithoutPermit(rules.Situation{MayHoldPermit: true}, err))
+		})
 	}
 	return t, err == nil, err
 }
@@ -264,7 +266,7 @@ func (g *Gate) TaskHasPermit(ctx context.Context, token rules.Token) (bool, erro
 	op, _, err := g.changeVisible(ctx, ownership.ID, func(driver.Operation, time.Time) (driver.Change, error) {
 		return driver.Change{}, nil
 	})
-	return ownership.Holds(op), err
+	return ownership.HoldsPermit(op), err
 }
 
 // A permitRule is rules.Permit or rules.Confirm.
@@ -323,9 +325,9 @@ func (g *Gate) ReportTask(ctx context.Context, token rules.Token, outcome rules.
 	return op, err
 }
 
-// HandOverTask escalates a task whose outcome the worker can't determine. It sets the status to NeedsReconciliation, so
+// EscalateTask escalates a task whose outcome the worker can't determine. It sets the status to NeedsReconciliation, so
 // that an operator resolves the operation. It is idempotent.
-func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason string) (driver.Operation, error) {
+func (g *Gate) EscalateTask(ctx context.Context, token rules.Token, reason string) (driver.Operation, error) {
 	ownership, err := rules.ParseToken(g.identity.TokenKey, token)
 	if err != nil {
 		return driver.Operation{}, err
@@ -333,9 +335,9 @@ func (g *Gate) HandOverTask(ctx context.Context, token rules.Token, reason strin
 	reason = rules.Outcome{Reason: reason}.Bounded().Reason
 	op, _, err := g.changeVisible(ctx, ownership.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
 		if ownership.Owns(o) && o.Status == driver.NeedsReconciliation {
-			return rules.HandOverAgain(o, ownership, reason, now), nil
+			return rules.EscalateAgain(o, ownership, reason, now), nil
 		}
-		return rules.HandOver(o, ownership, reason, now)
+		return rules.Escalate(o, ownership, reason, now)
 	})
 	if err == nil {
 		g.emitIfEscalated(ctx, op)

@@ -134,7 +134,7 @@ func TestCase_CD1_CD20_SecondPermitRequiresIdempotentProvider(t *testing.T) {
 	_, err := o.StartTask(t.Context(), old.Token)
 	o.wantRejection("the first owner, after its lease", err, rules.ReasonNotOwner)
 	_, err = o.StartTask(t.Context(), task.Token)
-	o.wantRejection("the next owner, without the provider's promise", err, rules.ReasonNoPromise)
+	o.wantRejection("the next owner, without the provider's promise", err, rules.ReasonNotIdempotent)
 
 	promising := newTaskFixture(t, core.Handler{
 		Kind:    "credit.create",

@@ -102,7 +102,7 @@ func performTxInSteps[T any](
 		if !fresh {
 			return errNotAdmitted
 		}
-		outcome, err := write(ctx, tx, Call{Operation: admitted, Attempt: 1, Kept: &x.precheckState})
+		outcome, err := write(ctx, tx, Call{Operation: admitted, Attempt: 1, PrecheckValue: &x.precheckState})
 		if err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func performTx[T any](
 		func(ctx context.Context, tx T, o driver.Operation) (_ []byte, err error) {
 			x.admitted = o
 			x.recordAdmission(ctx, start, &o, true, nil)
-			outcome, err = write(ctx, tx, Call{Operation: o, Attempt: 1, Kept: &x.precheckState})
+			outcome, err = write(ctx, tx, Call{Operation: o, Attempt: 1, PrecheckValue: &x.precheckState})
 			outcome = outcome.Bounded()
 			return outcome.Result, err
 		})

@@ -35,7 +35,7 @@ func (g *Gate) AwaitClients() {
 const unsentBatch = 1000
 
 // recoverUnsent fails the unsent operations whose call window has ended, and postpones the others (see
-// rules.WithoutClient).
+// rules.PostponeOrFail).
 func (g *Gate) recoverUnsent(ctx context.Context) error {
 	if !g.awaitsClients.Load() {
 		return nil
@@ -49,7 +49,7 @@ func (g *Gate) recoverUnsent(ctx context.Context) error {
 			mu.Lock()
 			defer mu.Unlock()
 			read[o.ID] = true
-			return rules.WithoutClient(o, g.identity.Timings, now), nil
+			return rules.PostponeOrFail(o, g.identity.Timings, now), nil
 		})
 		cancel()
 		if err != nil || len(read) < due.Limit {

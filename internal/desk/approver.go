@@ -14,16 +14,17 @@ import (
 // on_behalf permission can claim any name. The checks therefore also compare aliases, credentials, and the credentials'
 // holders.
 
-// A Person is the user who submits, reads, or decides on a request, together with the credential that authenticated the
+// A User is the user who submits, reads, or decides on a request, together with the credential that authenticated the
 // call. The zero value can do nothing.
-type Person struct {
+type User struct {
 	driver.Caller
-	Answers bool // the user may approve and deny, subject to the rules
-	Audits  bool // the user may read all requests within the gate's limits
+	CanDecide bool // the user may approve and deny, subject to the rules
+	IsAuditor bool // the user may read all requests within the gate's limits
 
 	Credential string // the credential's name; empty if trusted in-process code names the user
 	Holder     string // the credential's own principal, which can differ from the user that it names
-	SignsIn    bool   // the credential's application authenticates users, so different names are different users
+	// the credential's application authenticates users, so different names are different users
+	AuthenticatesUsers bool
 
 	// These fields come from the identity provider. See service.Credential.
 	Subject     string // the user's permanent ID
@@ -33,13 +34,13 @@ type Person struct {
 	Email       string
 	Username    string
 
-	AuditsOwnTenant bool // Audits covers only the user's own tenant; other tenants in the limits are for deciding
+	AuditsOwnTenant bool // IsAuditor covers only the user's own tenant; other tenants in the limits are for deciding
 	ListedTenants   bool // the operator restricted the credential to a list of tenants, so it can't invent one
 }
 
 // validate checks the user and the reason text why. It returns the user with sorted scopes, and without an unusable
 // email address or username.
-func (p Person) validate(why string) (Person, error) {
+func (p User) validate(why string) (User, error) {
 	caller, err := rules.NormalCaller(p.Caller)
 	if err != nil {
 		return p, err
@@ -54,7 +55,7 @@ func (p Person) validate(why string) (Person, error) {
 }
 
 // usableExtraName returns an email address or username, or "" if it equals the principal or isn't a valid principal.
-func (p Person) usableExtraName(name string) string {
+func (p User) usableExtraName(name string) string {
 	if name == p.Principal || rules.CheckID("", name) != nil {
 		return ""
 	}
@@ -62,11 +63,11 @@ func (p Person) usableExtraName(name string) string {
 }
 
 // canAudit reports whether the user may read all requests of a tenant. The people list never extends audit access.
-func (p Person) canAudit(tenant string) bool {
-	return p.Audits && (!p.AuditsOwnTenant || p.Tenant == tenant)
+func (p User) canAudit(tenant string) bool {
+	return p.IsAuditor && (!p.AuditsOwnTenant || p.Tenant == tenant)
 }
 
-func (p Person) names() userNames {
+func (p User) names() userNames {
 	return userNames{
 		name: p.Principal, provider: p.IdentityProvider, subject: p.Subject,
 		email: p.Email, username: p.Username,
@@ -74,7 +75,7 @@ func (p Person) names() userNames {
 }
 
 // newEntry returns a log entry by this user, with the identifiers that later independence checks compare.
-func (p Person) newEntry(known driver.Known, entryType, why string) driver.RequestEntry {
+func (p User) newEntry(known driver.Known, entryType, why string) driver.RequestEntry {
 	e := driver.RequestEntry{
 		At:               known.Now,
 		Type:             entryType,
@@ -89,7 +90,7 @@ func (p Person) newEntry(known driver.Known, entryType, why string) driver.Reque
 	if p.DisplayName != p.Principal && rules.CheckID("", p.DisplayName) == nil {
 		e.DisplayName = p.DisplayName
 	}
-	if entryType == rules.EntryAsked || entryType == rules.EntryYes { // no check reads these from other entries
+	if entryType == rules.EntryAsked || entryType == rules.EntryApproval { // no check reads these from other entries
 		e.Email = p.Email
 		e.Username = p.Username
 	}
@@ -99,9 +100,9 @@ func (p Person) newEntry(known driver.Known, entryType, why string) driver.Reque
 	return e
 }
 
-// newEntry is like Person.newEntry, but also records the user's primary name in the people list, so that the link
+// newEntry is like User.newEntry, but also records the user's primary name in the people list, so that the link
 // survives the removal of the list entry.
-func (d *Desk) newEntry(p Person, known driver.Known, entryType, why string) driver.RequestEntry {
+func (d *Desk) newEntry(p User, known driver.Known, entryType, why string) driver.RequestEntry {
 	e := p.newEntry(known, entryType, why)
 	if person := d.People().Find(p.Caller); person != nil && person.Name != p.Principal {
 		e.Person = person.Name
@@ -110,13 +111,13 @@ func (d *Desk) newEntry(p Person, known driver.Known, entryType, why string) dri
 }
 
 // coversTenant reports whether a request is in the user's own tenant, or in one that the people list adds for the user.
-func (d *Desk) coversTenant(p Person, req *driver.Request) bool {
+func (d *Desk) coversTenant(p User, req *driver.Request) bool {
 	return slices.Contains(d.People().Tenants(p.Caller), req.For.Tenant)
 }
 
 // checkEligible returns an error unless the rule accepts decisions from this user. The user needs the rule's role, and
 // must be the requester under a requester-only rule.
-func (d *Desk) checkEligible(user Person, req *driver.Request, r rule) error {
+func (d *Desk) checkEligible(user User, req *driver.Request, r rule) error {
 	switch {
 	case r.Free:
 		return errRefused("no_rule", "this action needs no decision; it is auto-approved on submission")
@@ -131,14 +132,14 @@ func (d *Desk) checkEligible(user Person, req *driver.Request, r rule) error {
 
 // isRequester reports whether the user is certainly the requester: the same identity, or the same entry in the people
 // list. It grants access, so lookalike names don't match.
-func (d *Desk) isRequester(p Person, req *driver.Request) bool {
+func (d *Desk) isRequester(p User, req *driver.Request) bool {
 	person := d.People().Find(p.Caller)
 	return req.For.SameIdentity(p.Caller) || person != nil && person == d.People().Find(req.For)
 }
 
 // checkIndependent returns an error if the user's name is unverified, if the decision may come from the requester when
 // the rule forbids that, or if it may come from an earlier approver under another name [Q3].
-func (d *Desk) checkIndependent(user Person, req *driver.Request, r rule) error {
+func (d *Desk) checkIndependent(user User, req *driver.Request, r rule) error {
 	switch {
 	case user.Unverified:
 		return errRefused("role",
@@ -165,7 +166,7 @@ func (d *Desk) checkIndependent(user Person, req *driver.Request, r rule) error 
 //
 // It applies only to approvals. Users can often choose their own username, so a requester could otherwise stop an
 // approver from denying the request.
-func (d *Desk) checkExtraNames(user Person, req *driver.Request, r rule) error {
+func (d *Desk) checkExtraNames(user User, req *driver.Request, r rule) error {
 	const text = "%q shares an email address or username with %s, so another approver must approve this request"
 	linked := d.People().isLinkedUser
 	if !r.requesterCanApprove() && checkNotRequester(user, req, linked) != nil {
@@ -182,8 +183,8 @@ func (d *Desk) checkExtraNames(user Person, req *driver.Request, r rule) error {
 // checkConfirmsInPerson returns an error if an application, such as the requester's agent, could have sent the
 // requester's confirmation. A credential must either authenticate its users, or be the user's own and not have
 // submitted the request.
-func (p Person) checkConfirmsInPerson(req *driver.Request) error {
-	if p.Credential == "" || p.SignsIn {
+func (p User) checkConfirmsInPerson(req *driver.Request) error {
+	if p.Credential == "" || p.AuthenticatesUsers {
 		return nil
 	}
 	usedToRequest := slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
@@ -200,7 +201,7 @@ func (p Person) checkConfirmsInPerson(req *driver.Request) error {
 
 // checkNotRequester returns an error if the user may be the requester, or may have sent any of the request's
 // submissions. same compares two users' names.
-func checkNotRequester(p Person, req *driver.Request, same func(a, b userNames) bool) error {
+func checkNotRequester(p User, req *driver.Request, same func(a, b userNames) bool) error {
 	matchesUser := func(other userNames) bool { return same(p.names(), other) }
 	if matchesUser(userNames{name: req.For.Principal}) {
 		return errOwnRequest(p)
@@ -220,7 +221,7 @@ func checkNotRequester(p Person, req *driver.Request, same func(a, b userNames) 
 // mayHaveSent reports whether the user could have written a log entry, possibly under another name. That is the case if
 // the user is the entry's author or holds its credential. Unless the user's credential authenticates its users, it is
 // also the case if that credential's holder is one of those two, or if the entry came from the same credential.
-func mayHaveSent(p Person, e driver.RequestEntry, same func(a, b userNames) bool) bool {
+func mayHaveSent(p User, e driver.RequestEntry, same func(a, b userNames) bool) bool {
 	matchesSender := func(s userNames) bool {
 		return same(s, namesOf(e)) || same(s, userNames{name: e.Holder})
 	}
@@ -230,11 +231,11 @@ func mayHaveSent(p Person, e driver.RequestEntry, same func(a, b userNames) bool
 	// Compare credential names only if neither has a holder, because many users can have personal tokens under one
 	// credential name.
 	noHolders := p.Holder == "" && e.Holder == ""
-	return !p.SignsIn &&
+	return !p.AuthenticatesUsers &&
 		(matchesSender(userNames{name: p.Holder}) || noHolders && p.Credential != "" && p.Credential == e.Credential)
 }
 
-func errOwnRequest(p Person) error {
+func errOwnRequest(p User) error {
 	return errRefused("own", "%q requested this, so another approver must decide", p.Principal)
 }
 

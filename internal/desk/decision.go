@@ -16,7 +16,7 @@ import (
 // seen is the token from the Review that the user read. It identifies the request, and the version that was shown. If
 // the request was resubmitted or its rule has changed since, or an approver hasn't read its current duplicate warning,
 // Answer returns ErrExpired. A denial after the user's own approval needs only the ID in seen.
-func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approve bool) (Review, error) {
+func (d *Desk) Answer(ctx context.Context, user User, seen, why string, approve bool) (Review, error) {
 	user, err := user.validate(why)
 	if err != nil {
 		return Review{}, err
@@ -28,9 +28,9 @@ func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approv
 			"a decision needs the seen value from the request that the approver read; "+
 				"a request includes it only if that user can decide, and otherwise has a note that explains why")
 	}
-	entryType := rules.EntryNo
+	entryType := rules.EntryDenial
 	if approve {
-		entryType = rules.EntryYes
+		entryType = rules.EntryApproval
 	}
 	var duplicates *warning
 	if approve { // a denial can't cause a duplicate action, so it needs no search
@@ -55,7 +55,7 @@ func (d *Desk) Answer(ctx context.Context, user Person, seen, why string, approv
 //
 // The search needs no lock. Any duplicate that it misses was submitted later, so the search for that duplicate finds
 // this request [Q13].
-func (d *Desk) warningFor(ctx context.Context, user Person, id driver.OperationID) (*warning, error) {
+func (d *Desk) warningFor(ctx context.Context, user User, id driver.OperationID) (*warning, error) {
 	known, err := d.find(ctx, id)
 	if err != nil || !d.isWithinLimits(known.Request) || !d.needsDecisionFrom(user, known) {
 		return nil, err
@@ -66,7 +66,7 @@ func (d *Desk) warningFor(ctx context.Context, user Person, id driver.OperationI
 
 // needsDecisionFrom reports whether the user can decide on a request and hasn't yet. Only then does the user's Review
 // have a Seen token.
-func (d *Desk) needsDecisionFrom(user Person, known driver.Known) bool {
+func (d *Desk) needsDecisionFrom(user User, known driver.Known) bool {
 	_, err := d.checkCanDecide(user, known)
 	return err == nil && d.decisionOf(user, known) == ""
 }
@@ -75,7 +75,7 @@ func (d *Desk) needsDecisionFrom(user Person, known driver.Known) bool {
 // denial revokes the request's ID, and the final approval creates its grant. A new approval is rejected if duplicates
 // is nil, because no search was done.
 func (d *Desk) planDecision(
-	known driver.Known, user Person, seenWithMarks string, entry driver.RequestEntry, duplicates *warning,
+	known driver.Known, user User, seenWithMarks string, entry driver.RequestEntry, duplicates *warning,
 ) (none driver.Step, _ error) {
 	req := known.Request
 	seen, _ := splitSeen(seenWithMarks)
@@ -83,7 +83,7 @@ func (d *Desk) planDecision(
 		return none, errNotFound()
 	}
 	previous := d.decisionOf(user, known)
-	isRetry := previous == entry.Type || entry.Type == rules.EntryYes && d.hasApprovedAsSeen(user, req, seen)
+	isRetry := previous == entry.Type || entry.Type == rules.EntryApproval && d.hasApprovedAsSeen(user, req, seen)
 	if isRetry && rules.RequestStatus(known) != rules.RequestExpired && d.canRead(user, known) {
 		return none, nil
 	}
@@ -91,7 +91,7 @@ func (d *Desk) planDecision(
 	if err != nil {
 		return none, err
 	}
-	if entry.Type == rules.EntryYes {
+	if entry.Type == rules.EntryApproval {
 		if err := d.checkExtraNames(user, req, r); err != nil {
 			return none, err
 		}
@@ -103,17 +103,17 @@ func (d *Desk) planDecision(
 			"%q hasn't seen %q as it is now, so no decision was recorded; read the request again",
 			user.Principal, req.Use.Name)
 	}
-	if entry.Type == rules.EntryYes && !d.hasReadWarning(user, seenWithMarks, duplicates) { // [Q13]
+	if entry.Type == rules.EntryApproval && !d.hasReadWarning(user, seenWithMarks, duplicates) { // [Q13]
 		return none, errUnreadWarning(user, req)
 	}
 	entry.Rule = r.storedText()
 	entry.People = r.People
 	entry.Own = r.OnlyAsker || checkNotRequester(user, req, d.People().isSameUser) != nil
-	if entry.Type == rules.EntryYes && checkNotRequester(user, req, d.People().isLinkedUser) != nil {
+	if entry.Type == rules.EntryApproval && checkNotRequester(user, req, d.People().isLinkedUser) != nil {
 		entry.Own = true // the checks above passed, so the rule allows self-approval [Q3]
 	}
 	step := appendEntries(d.identity, known, entry)
-	if entry.Type == rules.EntryNo {
+	if entry.Type == rules.EntryDenial {
 		return d.addRevocation(step, known, user.Principal), nil
 	}
 	approvers := d.grantApprovers(step.Request)
@@ -126,7 +126,7 @@ func (d *Desk) planDecision(
 // hasApprovedAsSeen reports whether the user has a valid approval under the rule that the seen token was issued for. It
 // detects a retry that decisionOf misses: the approval satisfied one of several rules, and the request has advanced to
 // the next.
-func (d *Desk) hasApprovedAsSeen(user Person, req *driver.Request, seen string) bool {
+func (d *Desk) hasApprovedAsSeen(user User, req *driver.Request, seen string) bool {
 	required, _ := d.rules.requiredRules(req)
 	return slices.ContainsFunc(required, func(r rule) bool {
 		return d.hasApproved(user, req, r.storedText()) && hmac.Equal([]byte(seen), []byte(d.seenToken(req, r, user)))
@@ -161,11 +161,11 @@ func (d *Desk) satisfiesRule(req *driver.Request, r rule) bool {
 
 // checkCanDecide returns the rule that the request must satisfy next, and an error if the user can't approve or deny it
 // now.
-func (d *Desk) checkCanDecide(user Person, known driver.Known) (rule, error) {
+func (d *Desk) checkCanDecide(user User, known driver.Known) (rule, error) {
 	req, status := known.Request, rules.RequestStatus(known)
 	r, err := d.nextRule(req)
 	switch {
-	case !user.Answers || !d.coversTenant(user, req):
+	case !user.CanDecide || !d.coversTenant(user, req):
 		return r, errRefused("role", "a decision needs the approve permission, and a user in the requester's tenant")
 	case err != nil:
 		return r, err
@@ -210,7 +210,7 @@ func (d *Desk) nextRule(req *driver.Request) (rule, error) {
 func (d *Desk) validApprovals(req *driver.Request, rule string) (found []driver.RequestEntry) {
 	people := d.People()
 	for i, e := range req.Log {
-		if !rules.Counts(req.Log, i, rule) {
+		if !rules.IsCurrentApproval(req.Log, i, rule) {
 			continue
 		}
 		isDuplicate := slices.ContainsFunc(found, func(other driver.RequestEntry) bool {
@@ -234,27 +234,27 @@ func (d *Desk) effectiveRule(known driver.Known) (name string, people int) {
 			return r.storedText(), r.People
 		}
 	}
-	last := rules.LastRuled(known.Request.Log)
+	last := rules.LastEntryWithRule(known.Request.Log)
 	return last.Rule, last.People
 }
 
-// decisionOf returns EntryNo if the user denied the request, EntryYes if the user has a valid approval under its
-// effective rule, and otherwise "".
-func (d *Desk) decisionOf(p Person, known driver.Known) string {
+// decisionOf returns EntryDenial if the user denied the request, EntryApproval if the user has a valid approval under
+// its effective rule, and otherwise "".
+func (d *Desk) decisionOf(p User, known driver.Known) string {
 	req := known.Request
 	if !d.coversTenant(p, req) {
 		return ""
 	}
-	if last := rules.LastEntry(req); last.Type == rules.EntryNo && d.People().isSameUser(namesOf(last), p.names()) {
-		return rules.EntryNo
+	if last := rules.LastEntry(req); last.Type == rules.EntryDenial && d.People().isSameUser(namesOf(last), p.names()) {
+		return rules.EntryDenial
 	}
 	if rule, _ := d.effectiveRule(known); d.hasApproved(p, req, rule) {
-		return rules.EntryYes
+		return rules.EntryApproval
 	}
 	return ""
 }
 
-func (d *Desk) hasApproved(p Person, req *driver.Request, rule string) bool {
+func (d *Desk) hasApproved(p User, req *driver.Request, rule string) bool {
 	return slices.ContainsFunc(d.validApprovals(req, rule), func(e driver.RequestEntry) bool {
 		return d.People().isSameUser(namesOf(e), p.names())
 	})

@@ -30,24 +30,24 @@ func newDesk(t *testing.T, r Rule) *Desk {
 	return d
 }
 
-func person(name string, roles ...string) Person {
-	return Person{Caller: driver.Caller{Principal: name, Tenant: "a", Scopes: roles}, Answers: true}
+func person(name string, roles ...string) User {
+	return User{Caller: driver.Caller{Principal: name, Tenant: "a", Scopes: roles}, CanDecide: true}
 }
 
 // withCredential returns the person with a credential, whose own principal is holder.
-func (p Person) withCredential(credential, holder string) Person {
+func (p User) withCredential(credential, holder string) User {
 	p.Credential = credential
 	p.Holder = holder
 	return p
 }
 
-func (p Person) with(change func(*Person)) Person {
+func (p User) with(change func(*User)) User {
 	change(&p)
 	return p
 }
 
 // pendingRequest returns a request whose log has the requester's submission, followed by entries.
-func pendingRequest(requester Person, entries ...driver.RequestEntry) driver.Known {
+func pendingRequest(requester User, entries ...driver.RequestEntry) driver.Known {
 	known := driver.Known{Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	known.Request = &driver.Request{
 		Use:      driver.Use{Namespace: "a", Name: "ticket-42"},
@@ -60,30 +60,30 @@ func pendingRequest(requester Person, entries ...driver.RequestEntry) driver.Kno
 	return known
 }
 
-func approvalBy(p Person, rule string) driver.RequestEntry {
-	e := p.newEntry(driver.Known{}, rules.EntryYes, "")
+func approvalBy(p User, rule string) driver.RequestEntry {
+	e := p.newEntry(driver.Known{}, rules.EntryApproval, "")
 	e.Rule = rule
 	return e
 }
 
 func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
 	alice, bob, carol := person("alice"), person("bob"), person("carol")
-	signsIn := func(p *Person) { p.SignsIn = true }
+	signsIn := func(p *User) { p.AuthenticatesUsers = true }
 	asked, askedByApp := pendingRequest(alice), pendingRequest(alice.withCredential("app", ""))
 	approvedByApp := pendingRequest(alice, approvalBy(bob.withCredential("app", ""), "deploy: 2 people"))
-	subject := func(p *Person) { p.Subject = "u-1" }
+	subject := func(p *User) { p.Subject = "u-1" }
 	onlyAsker, askedByAgent := Rule{OnlyAsker: true}, pendingRequest(alice.withCredential("t", "alice"))
 	late := pendingRequest(alice)
 	late.Now = late.Request.AnswerBy.Add(time.Microsecond)
 	for name, c := range map[string]struct {
 		rule   Rule
 		k      driver.Known
-		by     Person
+		by     User
 		reason string
 	}{
 		"another person":      {k: asked, by: bob},
-		"without the right":   {k: asked, by: bob.with(func(p *Person) { p.Answers = false }), reason: "role"},
-		"of another tenant":   {k: asked, by: bob.with(func(p *Person) { p.Tenant = "b" }), reason: "role"},
+		"without the right":   {k: asked, by: bob.with(func(p *User) { p.CanDecide = false }), reason: "role"},
+		"of another tenant":   {k: asked, by: bob.with(func(p *User) { p.Tenant = "b" }), reason: "role"},
 		"with the role":       {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "lead")},
 		"with another role":   {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "Lead"), reason: "role"},
 		"a free action":       {rule: Rule{Free: true}, k: asked, by: bob, reason: "no_rule"},
@@ -92,7 +92,7 @@ func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
 		"the asker, allowed":  {rule: Rule{SelfApproval: true}, k: asked, by: alice},
 		"the asker, in upper": {k: asked, by: person("ALICE"), reason: "own"},
 		"the asker, of another identity provider": {
-			k: asked, by: alice.with(func(p *Person) { p.IdentityProvider = "x" }), reason: "own",
+			k: asked, by: alice.with(func(p *User) { p.IdentityProvider = "x" }), reason: "own",
 		},
 		"the asker's credential":            {k: askedByApp, by: bob.withCredential("app", ""), reason: "own"},
 		"the same, if it signs people in":   {k: askedByApp, by: bob.withCredential("app", "").with(signsIn)},
@@ -103,11 +103,11 @@ func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
 		"the credential of an earlier yes": {
 			rule: Rule{People: 2}, k: approvedByApp, by: carol.withCredential("app", ""), reason: "own",
 		},
-		"an unverified address":          {k: asked, by: bob.with(func(p *Person) { p.Unverified = true }), reason: "role"},
+		"an unverified address":          {k: asked, by: bob.with(func(p *User) { p.Unverified = true }), reason: "role"},
 		"the asker, under a new address": {k: pendingRequest(alice.with(subject)), by: bob.with(subject), reason: "own"},
 		"the same subject at another provider": {
 			k:  pendingRequest(alice.with(subject)),
-			by: bob.with(subject).with(func(p *Person) { p.IdentityProvider = "x" }),
+			by: bob.with(subject).with(func(p *User) { p.IdentityProvider = "x" }),
 		},
 		"only the asker, with her own token":                   {rule: onlyAsker, k: askedByApp, by: alice.withCredential("phone", "alice")},
 		"only the asker, by the program that asked":            {rule: onlyAsker, k: askedByApp, by: alice.withCredential("app", ""), reason: "own"},
@@ -132,20 +132,20 @@ func TestOnlyDistinctCurrentApprovalsCount(t *testing.T) { // [Q4] [Q7]
 		k            driver.Known
 		answer, want string // Carol's, and what it changes
 	}{
-		"the first yes":            {pendingRequest(alice), rules.EntryYes, "recorded"},
-		"the last yes":             {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryYes, "granted by bob, carol"},
-		"her second yes":           {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryYes, "nothing"},
-		"the same, in upper case":  {pendingRequest(alice, approvalBy(person("Carol"), rule)), rules.EntryYes, "nothing"},
-		"a yes under another rule": {pendingRequest(alice, approvalBy(bob, "deploy: 3 people")), rules.EntryYes, "recorded"},
+		"the first yes":            {pendingRequest(alice), rules.EntryApproval, "recorded"},
+		"the last yes":             {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryApproval, "granted by bob, carol"},
+		"her second yes":           {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryApproval, "nothing"},
+		"the same, in upper case":  {pendingRequest(alice, approvalBy(person("Carol"), rule)), rules.EntryApproval, "nothing"},
+		"a yes under another rule": {pendingRequest(alice, approvalBy(bob, "deploy: 3 people")), rules.EntryApproval, "recorded"},
 		"a yes before it was asked again": {
-			pendingRequest(alice, approvalBy(bob, rule), askedAgain), rules.EntryYes, "recorded",
+			pendingRequest(alice, approvalBy(bob, rule), askedAgain), rules.EntryApproval, "recorded",
 		},
 		"her yes before it was asked again": {
 			pendingRequest(alice, approvalBy(carol, rule), askedAgain, approvalBy(bob, rule)),
-			rules.EntryYes, "granted by bob, carol",
+			rules.EntryApproval, "granted by bob, carol",
 		},
-		"a no after a yes":   {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryNo, "revoked"},
-		"a no after her yes": {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryNo, "revoked"},
+		"a no after a yes":   {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryDenial, "revoked"},
+		"a no after her yes": {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryDenial, "revoked"},
 	} {
 		step, err := d.planDecision(c.k, carol, d.seenToken(c.k.Request, d.rules[0], carol),
 			carol.newEntry(c.k, c.answer, ""), &warning{})
@@ -155,7 +155,7 @@ func TestOnlyDistinctCurrentApprovalsCount(t *testing.T) { // [Q4] [Q7]
 	}
 	known := pendingRequest(alice)
 	step, err := d.planDecision(known, carol, d.seenToken(known.Request, d.rules[0], bob),
-		carol.newEntry(known, rules.EntryYes, ""), &warning{})
+		carol.newEntry(known, rules.EntryApproval, ""), &warning{})
 	if driver.ClassOf(err) != driver.ErrExpired || effectOf(step) != "nothing" { // [Q2]
 		t.Errorf("a yes to what Bob saw: got %s and %v", effectOf(step), err)
 	}
@@ -173,7 +173,7 @@ func effectOf(s driver.Step) string {
 	return "nothing"
 }
 
-func (p Person) withExtraNames(email, username string) Person {
+func (p User) withExtraNames(email, username string) User {
 	p.Email = email
 	p.Username = username
 	return p
@@ -184,13 +184,13 @@ func TestExtraNamesBlockOnlyApprovals(t *testing.T) { // [Q3]
 	alice, byEmail, byUsername := person("alice"), person("dave@example.com"), person("dave")
 	dave := person("u-1").withExtraNames("Dave@example.com", "dave")
 	otherClient := person("u-2").withExtraNames("dave@example.com", "")
-	people, err := NewPeople([]Listed{{Name: "okafor", Tenant: "a", OtherNames: []string{"dave@example.com"}}}, nil)
+	people, err := NewPeople([]ListedUser{{Name: "okafor", Tenant: "a", OtherNames: []string{"dave@example.com"}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
 		k  driver.Known
-		by Person
+		by User
 	}{
 		"the approver's email":            {pendingRequest(byEmail), dave},
 		"the approver's username":         {pendingRequest(byUsername), dave},
@@ -210,11 +210,11 @@ func TestExtraNamesBlockOnlyApprovals(t *testing.T) { // [Q3]
 			if !slices.Equal(review.Can, []string{CanDeny}) || review.YourAnswer != "" {
 				t.Errorf("can is %q, and the user's decision is %q", review.Can, review.YourAnswer)
 			}
-			_, err := d.planDecision(c.k, c.by, review.Seen, c.by.newEntry(c.k, rules.EntryYes, ""), &warning{})
+			_, err := d.planDecision(c.k, c.by, review.Seen, c.by.newEntry(c.k, rules.EntryApproval, ""), &warning{})
 			if driver.ReasonOf(err) != "own" {
 				t.Errorf("the approval got %v", err)
 			}
-			denial := c.by.newEntry(c.k, rules.EntryNo, "")
+			denial := c.by.newEntry(c.k, rules.EntryDenial, "")
 			step, err := d.planDecision(c.k, c.by, review.Seen, denial, nil)
 			if err != nil || effectOf(step) != "revoked" || denial.Email != "" {
 				t.Errorf("the denial %+v got %s and %v", denial, effectOf(step), err)
@@ -224,7 +224,7 @@ func TestExtraNamesBlockOnlyApprovals(t *testing.T) { // [Q3]
 }
 
 func TestExtraNamesGrantNothing(t *testing.T) { // [Q3] [S1]
-	people, err := NewPeople([]Listed{
+	people, err := NewPeople([]ListedUser{
 		{Name: "alice", Tenant: "a", Roles: []string{"lead"}},
 		{Name: "nina", Tenant: "hq", AnswersFor: []string{"a"}},
 	}, nil)
@@ -232,10 +232,10 @@ func TestExtraNamesGrantNothing(t *testing.T) { // [Q3] [S1]
 		t.Fatal(err)
 	}
 	eve := person("eve").withExtraNames("alice", "alice")
-	outsider := eve.withExtraNames("nina", "nina").with(func(p *Person) { p.Tenant = "hq" })
+	outsider := eve.withExtraNames("nina", "nina").with(func(p *User) { p.Tenant = "hq" })
 	for name, c := range map[string]struct {
 		rule Rule
-		by   Person
+		by   User
 	}{
 		"a confirmation": {Rule{OnlyAsker: true}, eve},
 		"a role":         {Rule{Role: "lead", SelfApproval: true}, eve},
@@ -255,7 +255,7 @@ func TestSelfApprovalByExtraNameIsRecorded(t *testing.T) { // [Q3]
 	d := newDesk(t, Rule{SelfApproval: true})
 	known, user := pendingRequest(person("dave")), person("u-1").withExtraNames("", "dave")
 	step, err := d.planDecision(known, user, d.buildReview(user, known).Seen,
-		user.newEntry(known, rules.EntryYes, ""), &warning{})
+		user.newEntry(known, rules.EntryApproval, ""), &warning{})
 	if got := effectOf(step); err != nil || got != "granted by u-1 (own request)" {
 		t.Errorf("got %s and %v", got, err)
 	}
@@ -267,7 +267,7 @@ func TestLaterListLinksStoredExtraNames(t *testing.T) { // [Q3]
 	known := pendingRequest(person("alice"), approvalBy(person("bob"), rule),
 		approvalBy(person("u-1").withExtraNames("a@example.com", ""), rule),
 		approvalBy(person("u-2").withExtraNames("b@example.com", ""), rule))
-	people, err := NewPeople([]Listed{
+	people, err := NewPeople([]ListedUser{
 		{Name: "alice", OtherNames: []string{"a@example.com"}},
 		{Name: "bob", OtherNames: []string{"b@example.com"}},
 	}, nil)

@@ -138,8 +138,8 @@ func (d *Desk) kindsNotIn(guarded []string) []string {
 	return slices.DeleteFunc(d.rules.kinds(), func(kind string) bool { return slices.Contains(guarded, kind) })
 }
 
-// Unruled returns the kinds for which the store requires approval, but d has no rule.
-func (d *Desk) Unruled(ctx context.Context) ([]string, error) {
+// KindsWithoutRules returns the kinds for which the store requires approval, but d has no rule.
+func (d *Desk) KindsWithoutRules(ctx context.Context) ([]string, error) {
 	guarded, err := d.store.Guarded(ctx)
 	return slices.DeleteFunc(guarded, d.rules.hasKind), err
 }
@@ -200,12 +200,12 @@ func (d *Desk) applyStepAndEmit(
 	}
 	event := core.Event{Operation: id, Kind: known.Request.Intent.Kind, Type: map[string]string{
 		rules.EntryAsked:     core.EventAsked,
-		rules.EntryYes:       core.EventApproved,
-		rules.EntryNo:        core.EventDenied,
+		rules.EntryApproval:  core.EventApproved,
+		rules.EntryDenial:    core.EventDenied,
 		rules.EntryWithdrawn: core.EventWithdrawn,
 	}[rules.LastEntry(known.Request).Type]}
 	if event.Type != "" {
-		d.gate.Tell(ctx, event)
+		d.gate.Emit(ctx, event)
 	}
 	return known, nil
 }

@@ -157,7 +157,7 @@ func splitSeen(seen string) (request string, marks []string) {
 }
 
 // hasReadWarning reports whether the marks in seen cover every duplicate in w, at its current severity or higher.
-func (d *Desk) hasReadWarning(user Person, seen string, w *warning) bool {
+func (d *Desk) hasReadWarning(user User, seen string, w *warning) bool {
 	if w == nil { // no search was done, so fail closed
 		return false
 	}
@@ -195,7 +195,7 @@ func (d *Desk) hasReadWarning(user Person, seen string, w *warning) bool {
 	})
 }
 
-func errUnreadWarning(user Person, req *driver.Request) error {
+func errUnreadWarning(user User, req *driver.Request) error {
 	return &driver.Error{Class: driver.ErrExpired, Reason: ReasonSameAction, Text: fmt.Sprintf(
 		"the same action as %q was requested or decided under another ID, and %q hasn't seen that, "+
 			"so no decision was recorded; read the request again",
@@ -203,7 +203,7 @@ func errUnreadWarning(user Person, req *driver.Request) error {
 }
 
 // addWarning adds the duplicates to a review that has a Seen token, and appends their marks to the token.
-func (d *Desk) addWarning(review *Review, user Person, w *warning) {
+func (d *Desk) addWarning(review *Review, user User, w *warning) {
 	review.SearchedSince = w.since
 	review.MoreSameAction = w.more
 	if len(w.shown) == 0 {
@@ -221,7 +221,7 @@ func (d *Desk) addWarning(review *Review, user Person, w *warning) {
 
 // describeDuplicate returns what the user may see of a duplicate. The status and time are always included, but IDs,
 // names, and the reason require read access to the duplicate [S1].
-func (d *Desk) describeDuplicate(user Person, known driver.Known) admin.SameAction {
+func (d *Desk) describeDuplicate(user User, known driver.Known) admin.SameAction {
 	duplicate := admin.SameAction{Status: statusOf(known)}
 	var restricted admin.SameAction
 	readable := false
@@ -267,7 +267,7 @@ func (d *Desk) describeDuplicate(user Person, known driver.Known) admin.SameActi
 func warningText(list []admin.SameAction, more int) string {
 	var parts []string
 	for _, same := range list {
-		part := rules.DescribeSame(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
+		part := rules.DescribeDuplicate(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
 		parts = append(parts, part+" ("+same.At.UTC().Format("2006-01-02 15:04 UTC")+")")
 	}
 	if more > 0 {

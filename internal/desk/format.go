@@ -84,7 +84,7 @@ func (d *Desk) quotaKey(kind string, tenant *string) (name [32]byte) {
 //
 // Without the key, a requester can't compute the token and make an approver's browser send it (CSRF). All instances
 // share the key, so one can show the request and another can receive the decision.
-func (d *Desk) seenToken(req *driver.Request, r rule, p Person) string {
+func (d *Desk) seenToken(req *driver.Request, r rule, p User) string {
 	fields := []string{
 		p.Principal, r.storedText(), req.Intent.Kind, req.Intent.Details,
 		req.For.IdentityProvider, req.For.Principal, req.Why,

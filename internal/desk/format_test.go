@@ -59,7 +59,7 @@ func TestFormatOfSeen(t *testing.T) {
 		Why:     "caf\u00e9 \U0001fae9\t\\ \x7f\xff",
 	}
 	r := rule{Rule: Rule{Kind: "credit.create", People: 2, Role: "lead"}}
-	got := d.seenToken(req, r, Person{Caller: driver.Caller{Principal: "bob"}})
+	got := d.seenToken(req, r, User{Caller: driver.Caller{Principal: "bob"}})
 	want := "04050600-0000-0000-0000-000000000000.fc71a7e77162fc6eade969c302c0d5e0"
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEachSharedIdentifierMakesOneUser(t *testing.T) { // [Q3]
-	people, err := NewPeople([]Listed{{Name: "bob", OtherNames: []string{"00u1"}}}, nil)
+	people, err := NewPeople([]ListedUser{{Name: "bob", OtherNames: []string{"00u1"}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,8 +29,8 @@ func TestEachSharedIdentifierMakesOneUser(t *testing.T) { // [Q3]
 
 func TestVoidFindsAnApproverByEachIdentifier(t *testing.T) { // [Q11]
 	d := newDesk(t, Rule{People: 2})
-	alice := Person{Caller: driver.Caller{Principal: "alice"}}
-	bob := Person{Caller: driver.Caller{Principal: "bob"}, Answers: true, Subject: "00u1", Holder: "chat-bot"}
+	alice := User{Caller: driver.Caller{Principal: "alice"}}
+	bob := User{Caller: driver.Caller{Principal: "bob"}, CanDecide: true, Subject: "00u1", Holder: "chat-bot"}
 	request := Request{ID: "ticket-1", Intent: driver.Intent{Kind: "deploy", Details: "{}"}}
 	if _, err := d.Ask(t.Context(), alice, request); !errors.Is(err, driver.ErrPending) {
 		t.Fatal(err)

@@ -7,8 +7,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Yes is an approval that counts, or that would count again if a rule change were reverted.
-type Yes struct {
+// Approval is an approval that counts, or that would count again if a rule change were reverted.
+type Approval struct {
 	Request *driver.Request
 	Entry   driver.RequestEntry
 	Role    string // the role that its rule requires
@@ -16,12 +16,12 @@ type Yes struct {
 
 // Void invalidates one user's approvals, as VoidIf does. It matches every name that may belong to the user: aliases,
 // lookalikes, the subject, the email address and username, and the holder of the credential.
-func (d *Desk) Void(ctx context.Context, user Person, name, why string) ([]Review, error) {
+func (d *Desk) Void(ctx context.Context, user User, name, why string) ([]Review, error) {
 	if err := rules.CheckID("the person's name", name); err != nil {
 		return nil, err
 	}
 	people := d.People()
-	return d.VoidIf(ctx, user, why, func(approval Yes) bool {
+	return d.VoidIf(ctx, user, why, func(approval Approval) bool {
 		e, person := approval.Entry, userNames{name: name}
 		return e.Subject == name ||
 			people.isLinkedUser(namesOf(e), person) ||
@@ -33,7 +33,7 @@ func (d *Desk) Void(ctx context.Context, user Person, name, why string) ([]Revie
 //
 // It returns the changed requests, followed by the approved requests that have a selected approval and haven't started.
 // It doesn't change the latter, because only a revocation can safely race with the start of an action.
-func (d *Desk) VoidIf(ctx context.Context, user Person, why string, selected func(Yes) bool) ([]Review, error) {
+func (d *Desk) VoidIf(ctx context.Context, user User, why string, selected func(Approval) bool) ([]Review, error) {
 	user, err := user.validate(why)
 	if err != nil {
 		return nil, err
@@ -74,13 +74,13 @@ func (d *Desk) VoidIf(ctx context.Context, user Person, why string, selected fun
 
 // selectApprovals returns the log indexes of the selected approvals that follow the latest submission and aren't
 // already invalidated.
-func selectApprovals(known driver.Known, selected func(Yes) bool) (indexes []int) {
+func selectApprovals(known driver.Known, selected func(Approval) bool) (indexes []int) {
 	req := known.Request
 	for i, e := range req.Log {
-		if e.Rule == "" || !rules.Counts(req.Log, i, e.Rule) {
+		if e.Rule == "" || !rules.IsCurrentApproval(req.Log, i, e.Rule) {
 			continue
 		}
-		if selected(Yes{Request: req, Entry: e, Role: parseStoredRule(e.Rule, e.People).Role}) {
+		if selected(Approval{Request: req, Entry: e, Role: parseStoredRule(e.Rule, e.People).Role}) {
 			indexes = append(indexes, i)
 		}
 	}
@@ -93,7 +93,7 @@ func selectApprovals(known driver.Known, selected func(Yes) bool) (indexes []int
 // Older versions count an approval only under its Rule, so they ignore it too. They also preserve both entries when
 // they rewrite the request.
 func (d *Desk) planInvalidation(
-	known driver.Known, user Person, why string, selected func(Yes) bool,
+	known driver.Known, user User, why string, selected func(Approval) bool,
 ) (none driver.Step) {
 	if known.Request == nil || rules.RequestStatus(known) != rules.RequestWaiting {
 		return none

@@ -39,10 +39,10 @@ type Counts struct {
 
 // Page is one page of requests.
 type Page struct {
-	Reviews []Review
-	Next    string    // the next page's cursor, or "" on the last page
-	Counts  *Counts   // nil unless building the page required reading all pending requests
-	CutAt   time.Time // if not zero, the scan reached its limit among the requests from this time
+	Reviews     []Review
+	Next        string    // the next page's cursor, or "" on the last page
+	Counts      *Counts   // nil unless building the page required reading all pending requests
+	TruncatedAt time.Time // if not zero, the scan reached its limit among the requests from this time
 }
 
 // The limits of one page.
@@ -77,13 +77,13 @@ const (
 type listQuery struct {
 	Query
 	principals []string // the requesters to read from the store; nil for all
-	user       Person
+	user       User
 	words      []string // the search terms, in lowercase
 
 	earliestSubmission func() (time.Time, error) // calls Desk.earliestSubmission at most once
 }
 
-func newListQuery(user Person, f Query) (listQuery, error) {
+func newListQuery(user User, f Query) (listQuery, error) {
 	query := listQuery{Query: f, words: strings.Fields(strings.ToLower(f.Search))}
 	query.Limit = cmp.Or(f.Limit, defaultPageSize)
 	query.Waiting = f.Waiting || f.Answerable || f.Status == rules.RequestWaiting
@@ -146,12 +146,12 @@ func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
 // store doesn't have the roles, so its results must still pass matchesQuery.
 func (d *Desk) storeFilter(query listQuery) (f driver.RequestFilter) {
 	limits := rules.Limits{Kinds: query.Kinds, Issuers: []string{d.identity.Realm}}
-	if !query.user.Audits {
+	if !query.user.IsAuditor {
 		limits.Tenants = d.People().Tenants(query.user.Caller)
 	}
 	if query.principals != nil {
 		f.Principals = query.principals
-	} else if !query.user.Audits && !query.user.Answers {
+	} else if !query.user.IsAuditor && !query.user.CanDecide {
 		f.Principals = []string{query.user.Principal}
 	}
 	if limits = d.gate.Limits().Within(limits); len(limits.Issuers) == 0 {
@@ -168,7 +168,7 @@ type pageBuilder struct {
 	list        []driver.Known
 	detailsSize int
 	next        string // the cursor at which the list continues
-	cutAt       time.Time
+	truncatedAt time.Time
 }
 
 // add appends a request and advances to cursor, the position after it. It returns false if the page is full.
@@ -184,7 +184,7 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 
 // List returns one page of the requests that the user can read: pending requests first, and then the others. The
 // default order is newest first. A page can be short or empty and still have a next page.
-func (d *Desk) List(ctx context.Context, user Person, f Query) (Page, error) {
+func (d *Desk) List(ctx context.Context, user User, f Query) (Page, error) {
 	query, err := d.prepare(ctx, user, f)
 	if err != nil {
 		return Page{}, err
@@ -198,7 +198,7 @@ func (d *Desk) List(ctx context.Context, user Person, f Query) (Page, error) {
 		return Page{}, err
 	}
 	reviews, err := d.buildReviews(ctx, query.user, page.list...)
-	return Page{Reviews: reviews, Next: page.next, Counts: counts, CutAt: page.cutAt}, err
+	return Page{Reviews: reviews, Next: page.next, Counts: counts, TruncatedAt: page.truncatedAt}, err
 }
 
 // fill fills a page, starting in the phase of its cursor.
@@ -260,7 +260,7 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 			fits := matchesFilter(wanted, known.Request)
 			if cursor := budget.Spend(position, fits); cursor != "" {
 				page.next = prefix + cursor
-				page.cutAt = ScannedSince(position.At)
+				page.truncatedAt = ScannedSince(position.At)
 				return nil
 			}
 			stage, _ := known.Stage()
@@ -409,7 +409,7 @@ func sortByExpiry(queue []expiryItem) {
 }
 
 // Count counts the pending requests that the user can read and that match a filter.
-func (d *Desk) Count(ctx context.Context, user Person, f Query) (Counts, error) {
+func (d *Desk) Count(ctx context.Context, user User, f Query) (Counts, error) {
 	query, err := d.prepare(ctx, user, f)
 	if err != nil {
 		return Counts{}, err

@@ -33,7 +33,7 @@ func hasDueNotification(known driver.Known) bool {
 }
 
 // nextDue returns the IDs of up to limit requests whose notifications are due.
-func (n Notices) nextDue(ctx context.Context, limit int) (ids []driver.OperationID, _ error) {
+func (n Outbox) nextDue(ctx context.Context, limit int) (ids []driver.OperationID, _ error) {
 	due, err := n.listQueue(ctx, false, limit)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (n Notices) nextDue(ctx context.Context, limit int) (ids []driver.Operation
 
 // takePending removes and returns up to limit IDs from the priority queue. If the queue is empty and the scan interval
 // has elapsed, it first refills the queue from all pending requests.
-func (n Notices) takePending(ctx context.Context, limit int) ([]driver.OperationID, error) {
+func (n Outbox) takePending(ctx context.Context, limit int) ([]driver.OperationID, error) {
 	queue := n.pending
 	queue.mu.Lock()
 	defer queue.mu.Unlock()
@@ -79,6 +79,6 @@ func (n Notices) takePending(ctx context.Context, limit int) ([]driver.Operation
 }
 
 // forEachPending calls visit for the pending requests of all tenants.
-func (n Notices) forEachPending(ctx context.Context, visit func(driver.Known) error) error {
+func (n Outbox) forEachPending(ctx context.Context, visit func(driver.Known) error) error {
 	return n.desk.forEachInStore(ctx, driver.RequestFilter{Stage: driver.StageWaiting}, visit)
 }

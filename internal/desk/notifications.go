@@ -11,35 +11,35 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Notices is the queue of notifications about approval requests.
+// Outbox is the queue of notifications about approval requests.
 //
 // Each request is its own transactional outbox. Its Told field is a cursor into its log, and entries from there on
 // still need a notification. An entry and its notification are therefore one write, and a request's notifications are
 // delivered in order.
 //
 // A sender claims a notification with Take, which increments the request's Attempts and moves its due time (NoticeAt)
-// to the end of a lease. The sender delivers it, and reports the result with Answer. If the sender crashes, the
+// to the end of a lease. The sender delivers it, and reports the result with RecordAttempt. If the sender crashes, the
 // notification is due again when the lease expires.
-type Notices struct {
+type Outbox struct {
 	desk    *Desk // its store is nil if the store doesn't support approval requests
 	pending *priorityQueue
 }
 
-// NoticesOf returns a store's notification queue. It has no configured rules, so it counts approvals under the rules
+// OutboxOf returns a store's notification queue. It has no configured rules, so it counts approvals under the rules
 // stored in each request.
-func NoticesOf(s driver.Store) Notices {
+func OutboxOf(s driver.Store) Outbox {
 	d := &Desk{identity: s.Identity(), people: new(atomic.Pointer[People])}
 	d.store, _ = s.(driver.Approver)
 	d.SetPeople(&People{})
-	return d.Notices()
+	return d.Outbox()
 }
 
-// Notices returns the notification queue of d's store. It uses d's rules and people list to count approvals and to name
+// Outbox returns the notification queue of d's store. It uses d's rules and people list to count approvals and to name
 // users.
-func (d *Desk) Notices() Notices { return Notices{desk: d, pending: &priorityQueue{}} }
+func (d *Desk) Outbox() Outbox { return Outbox{desk: d, pending: &priorityQueue{}} }
 
 // StoreID returns the ID of the store that holds the queue.
-func (n Notices) StoreID() [16]byte { return n.desk.identity.StoreID }
+func (n Outbox) StoreID() [16]byte { return n.desk.identity.StoreID }
 
 // An Audience selects the notifications that a receiver gets.
 type Audience struct {
@@ -55,19 +55,19 @@ func (a Audience) wantsReminders() bool {
 	return slices.Contains(a.Events, driver.EventRequestExpiring)
 }
 
-// Notice is a notification that a sender has claimed, with a snapshot of its request. It never includes the intent's
-// details.
-type Notice struct {
+// Notification is a notification that a sender has claimed, with a snapshot of its request. It never includes the
+// intent's details.
+type Notification struct {
 	ID       driver.OperationID
 	Event    string
 	Number   int // the 1-based position of its log entry; for a reminder, that of the last entry
 	Attempts int
 
-	Entry     driver.RequestEntry // for a reminder, the latest submission
-	By, Asker string              // display names of the entry's author and of the requester
+	Entry         driver.RequestEntry // for a reminder, the latest submission
+	By, Requester string              // display names of the entry's author and of the requester
 
 	Name, Kind, Tenant, Status string
-	Approved, People           int // approvals received and required
+	Approved, Required         int // approvals received and required
 	AnswerBy, Now              time.Time
 
 	cursorBefore, cursorAfter int  // the request's Told before and after delivery
@@ -102,11 +102,11 @@ func currentEvent(req *driver.Request) string {
 const maxNotificationAge = 7 * 24 * time.Hour
 
 // Take claims the next notification of up to limit requests. Each is due again after lease, unless the sender calls
-// Answer. Take discards the notifications that the audience doesn't select. skipped counts the requests that had
+// RecordAttempt. Take discards the notifications that the audience doesn't select. skipped counts the requests that had
 // nothing to send.
-func (n Notices) Take(
+func (n Outbox) Take(
 	ctx context.Context, a Audience, limit int, lease time.Duration,
-) (taken []Notice, skipped int, _ error) {
+) (taken []Notification, skipped int, _ error) {
 	due, err := n.nextDue(ctx, limit)
 	if err != nil {
 		return nil, 0, err
@@ -134,7 +134,7 @@ func (n Notices) Take(
 
 // planClaim returns the write that advances the cursor to the audience's next notification or reminder, and leases it.
 // If there is none, the write reschedules the request and resets Attempts to zero.
-func (n Notices) planClaim(known driver.Known, a Audience, lease time.Duration) driver.Step {
+func (n Outbox) planClaim(known driver.Known, a Audience, lease time.Duration) driver.Step {
 	s := appendEntries(n.desk.identity, known)
 	req := s.Request
 	req.Told = nextEntryToSend(known, req.Log, a)
@@ -174,16 +174,16 @@ func nextEntryToSend(known driver.Known, log []driver.RequestEntry, audience Aud
 
 // buildNotification returns the notification that was just claimed: the entry at the cursor, or a reminder if no entry
 // is left.
-func (n Notices) buildNotification(known driver.Known, audience Audience) Notice {
+func (n Outbox) buildNotification(known driver.Known, audience Audience) Notification {
 	req := known.Request
-	submission := rules.SinceAsked(req.Log)[0]
-	notice := Notice{
+	submission := rules.SinceSubmission(req.Log)[0]
+	notice := Notification{
 		ID:               req.ID,
 		Event:            currentEvent(req),
 		Number:           len(req.Log),
 		Attempts:         req.Attempts,
 		Entry:            submission,
-		Asker:            n.nameOf(req, submission),
+		Requester:        n.nameOf(req, submission),
 		Name:             req.Use.Name,
 		Kind:             req.Intent.Kind,
 		Tenant:           req.For.Tenant,
@@ -207,14 +207,14 @@ func (n Notices) buildNotification(known driver.Known, audience Audience) Notice
 	notice.By = n.nameOf(req, notice.Entry)
 	rule, people := n.desk.effectiveRule(known)
 	notice.Approved = len(n.desk.validApprovals(req, rule))
-	notice.People = people
+	notice.Required = people
 	return notice
 }
 
 // nameOf returns the display name of an entry's author from the people list, or else from the identity provider, or
 // else the principal. Users can choose their name at an identity provider, so that name is truncated and followed by
 // the principal, to hinder impersonation.
-func (n Notices) nameOf(req *driver.Request, e driver.RequestEntry) string {
+func (n Outbox) nameOf(req *driver.Request, e driver.RequestEntry) string {
 	people := n.desk.People()
 	if listed := people.DisplayName(Sender(req, e), ""); listed != "" {
 		return listed
@@ -227,7 +227,7 @@ func (n Notices) nameOf(req *driver.Request, e driver.RequestEntry) string {
 
 // scheduleNext clears the delivery state in req, and makes it due when it can next need a notification: now if entries
 // remain, and otherwise at its reminder or expiry. A request that has ended gets the zero time, which means never.
-func (n Notices) scheduleNext(known driver.Known, req *driver.Request, remind bool) {
+func (n Outbox) scheduleNext(known driver.Known, req *driver.Request, remind bool) {
 	req.Attempts = 0
 	req.Problem = ""
 	switch stage, until := known.Stage(); {
@@ -243,9 +243,10 @@ func (n Notices) scheduleNext(known driver.Known, req *driver.Request, remind bo
 	}
 }
 
-// Answer records the result of a delivery attempt. An empty problem means that the receiver accepted the notification.
-// Otherwise, it is due again after retryDelay. If a sender has claimed it again in the meantime, Answer writes nothing.
-func (n Notices) Answer(ctx context.Context, taken Notice, problem string, retryDelay time.Duration) error {
+// RecordAttempt records the result of a delivery attempt. An empty problem means that the receiver accepted the
+// notification. Otherwise, it is due again after retryDelay. If a sender has claimed it again in the meantime,
+// RecordAttempt writes nothing.
+func (n Outbox) RecordAttempt(ctx context.Context, taken Notification, problem string, retryDelay time.Duration) error {
 	_, err := n.desk.store.Consider(ctx, taken.ID, func(known driver.Known) (none driver.Step, _ error) {
 		if known.Request == nil ||
 			known.Request.Told != taken.cursorBefore || known.Request.Attempts != taken.Attempts {
@@ -268,7 +269,7 @@ func (n Notices) Answer(ctx context.Context, taken Notice, problem string, retry
 	return err
 }
 
-func (n Notices) listQueue(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
+func (n Outbox) listQueue(ctx context.Context, failed bool, limit int) ([]driver.Known, error) {
 	if n.desk.store == nil {
 		return nil, nil
 	}
@@ -277,7 +278,7 @@ func (n Notices) listQueue(ctx context.Context, failed bool, limit int) ([]drive
 
 // Failed returns up to limit notifications that the receiver didn't accept. In each Operation, only the ID and the
 // intent are set.
-func (n Notices) Failed(ctx context.Context, limit int) (notices []driver.Notice, err error) {
+func (n Outbox) Failed(ctx context.Context, limit int) (notices []driver.Notice, err error) {
 	failed, err := n.listQueue(ctx, true, limit)
 	for _, known := range failed {
 		req := known.Request
@@ -293,12 +294,12 @@ func (n Notices) Failed(ctx context.Context, limit int) (notices []driver.Notice
 }
 
 // Retry makes up to 10,000 failed notifications due immediately, and returns their number.
-func (n Notices) Retry(ctx context.Context) (int, error) {
+func (n Outbox) Retry(ctx context.Context) (int, error) {
 	failed, err := n.listQueue(ctx, true, 10_000)
 	for i, known := range failed {
 		req := known.Request
-		if err := n.Answer(
-			ctx, Notice{ID: req.ID, Attempts: req.Attempts, cursorBefore: req.Told}, req.Problem, 0,
+		if err := n.RecordAttempt(
+			ctx, Notification{ID: req.ID, Attempts: req.Attempts, cursorBefore: req.Told}, req.Problem, 0,
 		); err != nil {
 			return i, err
 		}

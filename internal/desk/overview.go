@@ -28,7 +28,7 @@ type Overview struct {
 	// Submitted has the times of submission by outcome: approved, denied, expired, NeverRan, or AutoApproved.
 	Submitted map[string][]time.Time
 	Since     time.Time
-	Cut       bool // Since is later than requested, because of the scan's limits or the retention period
+	Truncated bool // Since is later than requested, because of the scan's limits or the retention period
 
 	Decided        int           // the requests that approvers approved or denied
 	MedianDecision time.Duration // from the submission to the final approval or the denial
@@ -39,14 +39,14 @@ type Overview struct {
 }
 
 // Overview summarizes the requests that a user can read, and that were last submitted between since and now.
-func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) (Overview, error) {
+func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (Overview, error) {
 	query, err := newListQuery(user, Query{})
 	if err != nil {
 		return Overview{}, err
 	}
 	o := Overview{Submitted: map[string][]time.Time{}, Since: since}
 	if retained := now.Add(-d.identity.Timings.RetainOperations); retained.After(since) {
-		o.Since, o.Cut = retained, true
+		o.Since, o.Truncated = retained, true
 	}
 	var waits []time.Duration
 	cutAt, err := d.scanBounded(ctx, indexedPart(d.storeFilter(query)), o.Since, func(known driver.Known) {
@@ -65,7 +65,7 @@ func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) 
 		return Overview{}, err
 	}
 	if !cutAt.IsZero() {
-		o.Since, o.Cut = ScannedSince(cutAt), true
+		o.Since, o.Truncated = ScannedSince(cutAt), true
 	}
 	o.Decided = len(waits)
 	if o.Decided > 0 {
@@ -80,7 +80,7 @@ func (d *Desk) Overview(ctx context.Context, user Person, since, now time.Time) 
 // approvers decided it.
 func outcomeOf(known driver.Known) (outcome string, decidedAt time.Time) {
 	req := known.Request
-	automatic := rules.LastRuled(req.Log).People == 0
+	automatic := rules.LastEntryWithRule(req.Log).People == 0
 	if !automatic {
 		decidedAt = req.ApprovedAt
 	}
@@ -128,7 +128,7 @@ func (d *Desk) ForEachOpen(
 		filter := driver.RequestFilter{Stage: stage, Kinds: d.rules.kinds()}
 		cutAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
 			var approvals []driver.RequestEntry
-			for _, i := range selectApprovals(known, func(Yes) bool { return true }) {
+			for _, i := range selectApprovals(known, func(Approval) bool { return true }) {
 				approvals = append(approvals, known.Request.Log[i])
 			}
 			visit(known, approvals)

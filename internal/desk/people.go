@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// Listed is one user's entry in the people list. It is convertible to approvals.Person, which documents the fields.
-type Listed struct {
+// ListedUser is one user's entry in the people list. It is convertible to approvals.Person, which documents the fields.
+type ListedUser struct {
 	Name              string
 	DisplayName       string
 	OtherNames        []string
@@ -23,7 +23,8 @@ type Listed struct {
 	AnswersFor        []string
 }
 
-// maxAnswersFor limits the tenants in Listed.AnswersFor, because finding a request by name takes one read per tenant.
+// maxAnswersFor limits the tenants in ListedUser.AnswersFor, because finding a request by name takes one read per
+// tenant.
 const maxAnswersFor = 100
 
 // People is the configured list of users, with their aliases, roles, and tenants, and the roles of groups. It is
@@ -33,9 +34,9 @@ const maxAnswersFor = 100
 // (Find). To block a self-approval or a second approval, a lookalike name in any tenant or identity provider is enough
 // (isSameUser). Lookalikes differ only in case, spaces, invisible characters, or Unicode normalization.
 type People struct {
-	byName       map[string][]*Listed // by spelling.Fold of each name
-	byRole       map[string][]*Listed // in the order of the list
-	displayNames map[string][]*Listed // by spelling.Fold of each display name
+	byName       map[string][]*ListedUser // by spelling.Fold of each name
+	byRole       map[string][]*ListedUser // in the order of the list
+	displayNames map[string][]*ListedUser // by spelling.Fold of each display name
 	rolesByGroup map[string][]string
 
 	// aliases has the list entries that each name belongs to, by spelling.Fold of the name. Unlike byName, it grants
@@ -48,11 +49,11 @@ type listKey struct{ tenant, name string }
 
 // NewPeople validates and indexes a people list. groups maps each role to the groups that have it. NewPeople returns
 // ErrMisconfigured if an entry is invalid, or if two users in a tenant share a name.
-func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
+func NewPeople(list []ListedUser, groups map[string][]string) (*People, error) {
 	p := &People{
-		byName:       map[string][]*Listed{},
-		byRole:       map[string][]*Listed{},
-		displayNames: map[string][]*Listed{},
+		byName:       map[string][]*ListedUser{},
+		byRole:       map[string][]*ListedUser{},
+		displayNames: map[string][]*ListedUser{},
 		rolesByGroup: map[string][]string{},
 		aliases:      map[string][]listKey{},
 	}
@@ -72,7 +73,7 @@ func NewPeople(list []Listed, groups map[string][]string) (*People, error) {
 	return p, nil
 }
 
-func (p *People) add(person Listed) error {
+func (p *People) add(person ListedUser) error {
 	person.OtherNames = slices.Clone(person.OtherNames)
 	person.IdentityProviders = slices.Clone(person.IdentityProviders)
 	person.Roles = slices.Clone(person.Roles)
@@ -115,9 +116,9 @@ func (p *People) WithAliasesOf(previous *People) *People {
 	return &merged
 }
 
-func (l *Listed) names() []string { return append([]string{l.Name}, l.OtherNames...) }
+func (l *ListedUser) names() []string { return append([]string{l.Name}, l.OtherNames...) }
 
-func (l *Listed) check() error {
+func (l *ListedUser) check() error {
 	if len(l.AnswersFor) > maxAnswersFor {
 		return fmt.Errorf("it approves for %d tenants; at most %d are possible", len(l.AnswersFor), maxAnswersFor)
 	}
@@ -143,7 +144,7 @@ func checkNames(names []string) error {
 
 // Find returns the entry that has exactly the caller's tenant and name, or nil. If both the entry and the caller
 // specify identity providers, those must match too.
-func (p *People) Find(c driver.Caller) *Listed {
+func (p *People) Find(c driver.Caller) *ListedUser {
 	for _, person := range p.byName[spelling.Fold(c.Principal)] {
 		anyProvider := len(person.IdentityProviders) == 0 || c.IdentityProvider == ""
 		if person.Tenant == c.Tenant && slices.Contains(person.names(), c.Principal) &&
@@ -206,7 +207,7 @@ func (p *People) IsUniqueName(displayName, principal string) bool {
 }
 
 // named returns the entries that have name as a principal or as their display name, or a lookalike of it.
-func (p *People) named(name string) []*Listed {
+func (p *People) named(name string) []*ListedUser {
 	key := spelling.Fold(name)
 	return slices.Concat(p.byName[key], p.displayNames[key])
 }

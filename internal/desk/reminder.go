@@ -41,7 +41,7 @@ func isReminderUnscheduled(known driver.Known) bool {
 
 // PlanReminders schedules the reminders that were skipped by a sender that doesn't send them, such as an older version.
 // It reads all pending requests.
-func (n Notices) PlanReminders(ctx context.Context) error {
+func (n Outbox) PlanReminders(ctx context.Context) error {
 	if n.desk.store == nil {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (n Notices) PlanReminders(ctx context.Context) error {
 	})
 }
 
-func (n Notices) planReminder(known driver.Known) (none driver.Step, _ error) {
+func (n Outbox) planReminder(known driver.Known) (none driver.Step, _ error) {
 	if !isReminderUnscheduled(known) {
 		return none, nil
 	}

@@ -60,9 +60,9 @@ const (
 )
 
 // validateReader validates a user for a read-only call. An auditor may omit the principal, but then can't decide.
-func validateReader(user Person) (Person, error) {
-	if user.Audits && user.Principal == "" {
-		user.Answers = false
+func validateReader(user User) (User, error) {
+	if user.IsAuditor && user.Principal == "" {
+		user.CanDecide = false
 		return user, nil
 	}
 	return user.validate("")
@@ -70,7 +70,7 @@ func validateReader(user Person) (Person, error) {
 
 // canRead reports whether a user may read a request. Within the gate's limits, it is visible to auditors, to its
 // requester, and to its tenant's approvers who have decided on it or are eligible under one of its rules.
-func (d *Desk) canRead(user Person, known driver.Known) bool {
+func (d *Desk) canRead(user User, known driver.Known) bool {
 	req := known.Request
 	switch {
 	case !d.isWithinLimits(req):
@@ -79,7 +79,7 @@ func (d *Desk) canRead(user Person, known driver.Known) bool {
 		return true
 	case req.For.SameIdentity(user.Caller):
 		return true
-	case !user.Answers || !d.coversTenant(user, req):
+	case !user.CanDecide || !d.coversTenant(user, req):
 		return false
 	}
 	required, _ := d.rules.requiredRules(req)
@@ -89,15 +89,15 @@ func (d *Desk) canRead(user Person, known driver.Known) bool {
 
 // hasDecided reports whether exactly this user approved or denied a request. A lookalike name can belong to someone
 // else, so it must not grant access [S1].
-func (p Person) hasDecided(req *driver.Request) bool {
+func (p User) hasDecided(req *driver.Request) bool {
 	return slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
-		return (e.Type == rules.EntryYes || e.Type == rules.EntryNo) && Sender(req, e).SameIdentity(p.Caller)
+		return (e.Type == rules.EntryApproval || e.Type == rules.EntryDenial) && Sender(req, e).SameIdentity(p.Caller)
 	})
 }
 
 // Get returns a request by its operation ID, or by the ID that the requester chose, in one of the user's tenants. It
 // returns ErrNotFound if the request doesn't exist or the user can't read it.
-func (d *Desk) Get(ctx context.Context, user Person, id string) (Review, error) {
+func (d *Desk) Get(ctx context.Context, user User, id string) (Review, error) {
 	user, err := validateReader(user)
 	if err != nil {
 		return Review{}, err
@@ -115,7 +115,7 @@ func (d *Desk) Get(ctx context.Context, user Person, id string) (Review, error) 
 
 // findByName returns a request that the user can read. It tries name as an operation ID, then as a request ID in the
 // user's own tenant, and then in the user's other tenants.
-func (d *Desk) findByName(ctx context.Context, user Person, name string) (driver.Known, error) {
+func (d *Desk) findByName(ctx context.Context, user User, name string) (driver.Known, error) {
 	if err := rules.CheckID("the request's ID", name); err != nil {
 		return driver.Known{}, err
 	}
@@ -135,7 +135,7 @@ func (d *Desk) findByName(ctx context.Context, user Person, name string) (driver
 
 // findInOtherTenants looks for a request ID in the tenants that the people list adds for a user. It returns ErrInvalid
 // if more than one has a readable request with that ID.
-func (d *Desk) findInOtherTenants(ctx context.Context, user Person, name string) (found driver.Known, _ error) {
+func (d *Desk) findInOtherTenants(ctx context.Context, user User, name string) (found driver.Known, _ error) {
 	for _, tenant := range d.People().Tenants(user.Caller)[1:] {
 		known, err := d.find(ctx, rules.GrantOperationID(d.identity, tenant, name))
 		switch {
@@ -159,7 +159,7 @@ func (d *Desk) findInOtherTenants(ctx context.Context, user Person, name string)
 
 // buildReviews returns the user's view of each request. Those that need the user's decision include their duplicate
 // warnings [Q13].
-func (d *Desk) buildReviews(ctx context.Context, user Person, list ...driver.Known) (reviews []Review, _ error) {
+func (d *Desk) buildReviews(ctx context.Context, user User, list ...driver.Known) (reviews []Review, _ error) {
 	var answerable []driver.Known
 	for _, known := range list {
 		review := d.buildReview(user, known)
@@ -183,7 +183,7 @@ func (d *Desk) buildReviews(ctx context.Context, user Person, list ...driver.Kno
 // reasonOf returns the reason given with the latest submission. A tool call keeps its first reason, in which the MCP
 // proxy records the call's origin and predecessor. Older versions of the proxy parse that text.
 func reasonOf(req *driver.Request) string {
-	if since := rules.SinceAsked(req.Log); len(since) > 0 && since[0].Type == rules.EntryAsked &&
+	if since := rules.SinceSubmission(req.Log); len(since) > 0 && since[0].Type == rules.EntryAsked &&
 		!rules.IsToolKind(req.Intent.Kind) {
 		return since[0].Why
 	}
@@ -191,7 +191,7 @@ func reasonOf(req *driver.Request) string {
 }
 
 // buildReview returns the user's view of a request, without the duplicate warning. It doesn't check read access.
-func (d *Desk) buildReview(user Person, known driver.Known) Review {
+func (d *Desk) buildReview(user User, known driver.Known) Review {
 	req := known.Request
 	review := Review{
 		ID:               req.Use.Name,
@@ -234,7 +234,7 @@ func (d *Desk) buildReview(user Person, known driver.Known) Review {
 	if review.Amount == "" {
 		review.WrittenAmount, review.WrittenCurrency = d.AmountOf(req.Intent)
 	}
-	var candidates []*Listed
+	var candidates []*ListedUser
 	if review.Status == rules.RequestWaiting {
 		review.Unclear = amount.unclear
 		candidates = d.describeMissingApprovals(&review, user, req)
@@ -265,7 +265,7 @@ func (d *Desk) buildEvents(known driver.Known, rule string) (events []admin.Even
 
 // addRevocationEvent adds an operator's stop, which only the operation records. As in the operation's history, the
 // operator's name is only for auditors.
-func (d *Desk) addRevocationEvent(review *Review, user Person, known driver.Known) {
+func (d *Desk) addRevocationEvent(review *Review, user User, known driver.Known) {
 	if !rules.WasStopped(known) {
 		return
 	}
@@ -276,15 +276,15 @@ func (d *Desk) addRevocationEvent(review *Review, user Person, known driver.Know
 	}
 	if listed := d.People().Find(driver.Caller{Principal: event.Source, Tenant: review.Tenant}); listed != nil {
 		event.Person = listed.Name
-		alias := Listed{Name: event.Source, Tenant: listed.Tenant}
-		review.DisplayNames = d.displayNames(known.Request, []*Listed{&alias})
+		alias := ListedUser{Name: event.Source, Tenant: listed.Tenant}
+		review.DisplayNames = d.displayNames(known.Request, []*ListedUser{&alias})
 	}
 	review.Events = append(review.Events, event)
 }
 
 // offerDecisions fills in the decisions available to the user on a pending request (Can and Seen), or the reason why
 // the user can't approve (Note).
-func (d *Desk) offerDecisions(review *Review, user Person, known driver.Known) {
+func (d *Desk) offerDecisions(review *Review, user User, known driver.Known) {
 	req := known.Request
 	switch r, err := d.checkCanDecide(user, known); {
 	case review.YourAnswer != "":
@@ -311,17 +311,17 @@ const maxCandidates = 10
 
 // describeMissingApprovals fills in WaitsFor and Candidates, and returns the candidates' list entries. Only approvers
 // and auditors see candidates.
-func (d *Desk) describeMissingApprovals(review *Review, user Person, req *driver.Request) (candidates []*Listed) {
+func (d *Desk) describeMissingApprovals(review *Review, user User, req *driver.Request) (candidates []*ListedUser) {
 	r, err := d.nextRule(req)
 	if err != nil || r.Free {
 		return nil
 	}
 	review.WaitsFor = r.describeRemaining(len(review.Approved))
-	if r.OnlyAsker || !user.Answers && !user.Audits {
+	if r.OnlyAsker || !user.CanDecide && !user.IsAuditor {
 		return nil
 	}
 	for _, listed := range d.People().byRole[r.Role] {
-		p := Person{Caller: driver.Caller{Principal: listed.Name, Tenant: listed.Tenant}}
+		p := User{Caller: driver.Caller{Principal: listed.Name, Tenant: listed.Tenant}}
 		if !d.coversTenant(p, req) || d.hasApproved(p, req, r.storedText()) || d.checkIndependent(p, req, r) != nil {
 			continue
 		}
@@ -359,7 +359,7 @@ func (r rule) describeRemaining(approved int) string {
 
 // displayNames maps principals to display names, for the users in a request's log and those in listed. It returns nil
 // if there are none.
-func (d *Desk) displayNames(req *driver.Request, listed []*Listed) map[string]string {
+func (d *Desk) displayNames(req *driver.Request, listed []*ListedUser) map[string]string {
 	type identity struct{ provider, tenant, principal string }
 	names := map[identity]string{}
 	add := func(c driver.Caller, fromProvider string) {

@@ -50,7 +50,7 @@ var plainAmount = regexp.MustCompile(`^(?:0|[1-9][0-9]{0,30})(?:\.([0-9]{1,9}))?
 
 const (
 	maxApprovers = 10
-	maxPerDay    = rules.MostPlaces // the maximum number of slots in a quota
+	maxPerDay    = rules.MaxQuotaSlots // the maximum number of slots in a quota
 )
 
 func (r rule) requesterCanApprove() bool { return r.SelfApproval || r.OnlyAsker }
@@ -67,7 +67,7 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 	r.StartWithin = cmp.Or(r.StartWithin, min(core.DefaultLifetime, maxLifetime)).Truncate(time.Microsecond)
 	amount, unit, _ := strings.Cut(r.UpTo, " ")
 	// Stray detects a quote or an invisible character at either end of the currency.
-	if form := plainAmount.FindStringSubmatch(amount); form != nil && spelling.Stray(unit) == "" {
+	if form := plainAmount.FindStringSubmatch(amount); form != nil && spelling.StrayChar(unit) == "" {
 		r.maxAmount, _ = new(big.Rat).SetString(amount)
 		r.decimals, r.limitCurrency = len(form[1]), unit
 	}
@@ -92,8 +92,8 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 			given.StartWithin, rules.DurationText(maxLifetime))
 	case r.MaxWaiting < 0:
 		return r, errors.New("its limit on pending requests must be positive")
-	case spelling.Flaw(r.Role) != "":
-		return r, fmt.Errorf("its role has %s", spelling.Flaw(r.Role))
+	case spelling.DescribeNonNormalized(r.Role) != "":
+		return r, fmt.Errorf("its role has %s", spelling.DescribeNonNormalized(r.Role))
 	}
 	return r, cmp.Or(rules.CheckKind(r.Kind), rules.CheckText("the rule", r.storedText()))
 }

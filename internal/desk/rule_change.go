@@ -38,7 +38,7 @@ func (all ruleSet) requiredRules(req *driver.Request) ([]rule, error) {
 // that a request can recover from a mistyped role.
 func (all ruleSet) ruleForReopening(req *driver.Request, current rule) rule {
 	// A request that once required approvers isn't auto-approved just because quota is available again.
-	if current.PerDay > 0 && rules.LastRuled(req.Log).People > 0 {
+	if current.PerDay > 0 && rules.LastEntryWithRule(req.Log).People > 0 {
 		if next, err := all.ruleAfterQuota(req.Intent); err == nil {
 			current = next
 		}
@@ -54,7 +54,7 @@ func (all ruleSet) ruleForReopening(req *driver.Request, current rule) rule {
 // storedRules returns the rules that require approvers and appear in a request's log since its latest submission. The
 // log doesn't store timeouts or MaxWaiting, so those come from the current rule.
 func storedRules(req *driver.Request, current rule) (list []rule) {
-	for _, e := range rules.SinceAsked(req.Log) {
+	for _, e := range rules.SinceSubmission(req.Log) {
 		if e.People == 0 || e.Rule == "" { // an auto-approval, or an invalidated approval
 			continue
 		}

@@ -27,7 +27,7 @@ type Query struct {
 }
 
 // prepare validates a query, and resolves its requester to principals, so that the store can use its index.
-func (d *Desk) prepare(ctx context.Context, user Person, q Query) (listQuery, error) {
+func (d *Desk) prepare(ctx context.Context, user User, q Query) (listQuery, error) {
 	if q.NeverRan {
 		q.Status = rules.RequestExpired
 	}
@@ -58,9 +58,9 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 		return false
 	}
 	if q.Approver != "" {
-		decision := rules.EntryYes
+		decision := rules.EntryApproval
 		if q.Status == rules.RequestDenied {
-			decision = rules.EntryNo
+			decision = rules.EntryDenial
 		}
 		return slices.ContainsFunc(req.Log, func(e driver.RequestEntry) bool {
 			return e.Type == decision && q.covers(e.At) && d.isApprover(q.Approver, req, Sender(req, e))

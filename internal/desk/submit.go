@@ -37,7 +37,7 @@ const maxLogEntries = 100
 // The error is nil if the request has a grant or its action has started. It is ErrPending if the request still needs
 // approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
 // was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait.
-func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.OperationID, error) {
+func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.OperationID, error) {
 	user, req, err := d.newRequest(user, input)
 	if err != nil {
 		return req.ID, err
@@ -53,7 +53,7 @@ func (d *Desk) Ask(ctx context.Context, user Person, input Request) (driver.Oper
 }
 
 // newRequest returns the validated user, and the record of their input. The record has its ID even after an error.
-func (d *Desk) newRequest(user Person, input Request) (Person, *driver.Request, error) {
+func (d *Desk) newRequest(user User, input Request) (User, *driver.Request, error) {
 	user, err := user.validate(input.Why)
 	use := driver.Use{Issuer: d.identity.Realm, Namespace: user.Tenant, Name: input.ID}
 	req := &driver.Request{
@@ -75,7 +75,7 @@ func (d *Desk) newRequest(user Person, input Request) (Person, *driver.Request, 
 
 // submitRequest writes the step from planSubmission, and returns the resulting state.
 func (d *Desk) submitRequest(
-	ctx context.Context, req *driver.Request, user Person, quota quotaState,
+	ctx context.Context, req *driver.Request, user User, quota quotaState,
 ) (driver.Known, error) {
 	decide := func(known driver.Known) (driver.Step, error) { return d.planSubmission(req, user, known, quota) }
 	if r, _ := d.rules.ruleFor(req.Intent); r.PerDay > 0 && quota == quotaUnchecked {
@@ -96,10 +96,10 @@ func (d *Desk) checkRequest(req *driver.Request) error {
 	if err := rules.CheckID("the request's ID", req.Use.Name); err != nil {
 		return err
 	}
-	switch flaw := spelling.Flaw(req.Use.Name); {
+	switch flaw := spelling.DescribeNonNormalized(req.Use.Name); {
 	case flaw != "": // [N3]
 		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was submitted; use a normalized ID, such as %+q",
-			req.Use.Name, flaw, cmp.Or(spelling.Clean(req.Use.Name), "ticket-42"))
+			req.Use.Name, flaw, cmp.Or(spelling.Normalize(req.Use.Name), "ticket-42"))
 		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: text}
 	case req.Intent.Kind == "":
 		return driver.Errorf(driver.ErrInvalid, "the request must have an intent")
@@ -114,7 +114,7 @@ func (d *Desk) checkRequest(req *driver.Request) error {
 // write includes the grant. If there is nothing to write, it returns an empty step, and resultOf determines the
 // response.
 func (d *Desk) planSubmission(
-	req *driver.Request, user Person, known driver.Known, quota quotaState,
+	req *driver.Request, user User, known driver.Known, quota quotaState,
 ) (none driver.Step, _ error) {
 	status := ""
 	if known.Request != nil {
@@ -235,7 +235,7 @@ func errExpired(known driver.Known) error {
 func errRevoked(name string, known driver.Known) error {
 	how := "was withdrawn or revoked"
 	switch last := rules.LastEntry(cmp.Or(known.Request, &driver.Request{})); last.Type {
-	case rules.EntryNo:
+	case rules.EntryDenial:
 		return errRefused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will",
 			name, last.By, cmp.Or(last.Why, "no reason given"))
 	case rules.EntryExpired:
@@ -248,7 +248,7 @@ func errRevoked(name string, known driver.Known) error {
 
 // Withdraw cancels the user's own request and revokes its ID. It is idempotent. It returns ErrRefused if the user isn't
 // the requester, or if the action has started.
-func (d *Desk) Withdraw(ctx context.Context, user Person, id, why string) (Review, error) {
+func (d *Desk) Withdraw(ctx context.Context, user User, id, why string) (Review, error) {
 	user, err := user.validate(why)
 	if err != nil {
 		return Review{}, err

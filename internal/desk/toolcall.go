@@ -51,7 +51,7 @@ type Annotation struct {
 
 // Annotate records a fact on the existing request that input describes. It has the results of Ask, but never creates or
 // renews a request, and doesn't wait.
-func (d *Desk) Annotate(ctx context.Context, user Person, input Request, a Annotation) (driver.OperationID, error) {
+func (d *Desk) Annotate(ctx context.Context, user User, input Request, a Annotation) (driver.OperationID, error) {
 	_, req, err := d.newRequest(user, input)
 	if err != nil {
 		return req.ID, err

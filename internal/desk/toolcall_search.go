@@ -18,7 +18,7 @@ import (
 const maxIdenticalCalls = 10
 
 // IdenticalCalls returns the user's own newest requests with an intent [T2, T3].
-func (d *Desk) IdenticalCalls(ctx context.Context, user Person, intent driver.Intent) ([]*driver.Request, error) {
+func (d *Desk) IdenticalCalls(ctx context.Context, user User, intent driver.Intent) ([]*driver.Request, error) {
 	user, err := user.validate("")
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (d *Desk) IdenticalCalls(ctx context.Context, user Person, intent driver.In
 
 // UnfinishedCalls returns the requests of the given kinds that the user can read, and that are approved or whose tool
 // can still be running [T1, T6].
-func (d *Desk) UnfinishedCalls(ctx context.Context, user Person, kinds []string) ([]*driver.Request, error) {
+func (d *Desk) UnfinishedCalls(ctx context.Context, user User, kinds []string) ([]*driver.Request, error) {
 	query, err := newListQuery(user, Query{Filter: Filter{Kinds: kinds}})
 	if err != nil {
 		return nil, err

@@ -47,5 +47,5 @@ func Text(raw json.RawMessage) string {
 	return string(raw)
 }
 
-// Unmarked returns body without the byte order mark that some servers put before JSON.
-func Unmarked(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\ufeff")) }
+// StripBOM returns body without the byte order mark that some servers put before JSON.
+func StripBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\ufeff")) }

@@ -296,9 +296,9 @@ func TestLongPollsEndTogether(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		moments := 0
-		for range 95 * time.Second / ShortestPause {
+		for range 95 * time.Second / MinBackoff {
 			before := o.requests.Load()
-			time.Sleep(ShortestPause)
+			time.Sleep(MinBackoff)
 			synctest.Wait()
 			if o.requests.Load() > before {
 				moments++

@@ -32,8 +32,8 @@ const (
 	attemptTimeout = 15 * time.Second // for one attempt
 	executeTimeout = 45 * time.Second // the server waits for the outcome for up to 30 seconds
 
-	ShortestPause = 100 * time.Millisecond // initial backoff between attempts
-	LongestPause  = 2 * time.Second        // maximum backoff between attempts
+	MinBackoff = 100 * time.Millisecond // initial backoff between attempts
+	MaxBackoff = 2 * time.Second        // maximum backoff between attempts
 )
 
 // maxResponseSize limits how much of a response is read. It exceeds a full page of operations with the largest results.
@@ -104,7 +104,7 @@ func (c *Server) send(ctx context.Context, req call) (r response, err error) {
 	if req.retryAfterClose {
 		closed = nil
 	}
-	backoff := wait.Backoff{First: ShortestPause, Longest: LongestPause}
+	backoff := wait.Backoff{First: MinBackoff, Longest: MaxBackoff}
 	writes := req.method != http.MethodGet && !req.readOnly
 	uncertain := false
 	for {

@@ -34,9 +34,9 @@ func RequestStatuses() []string {
 	return all
 }
 
-// InWords returns a status as a phrase for a duplicate warning, such as "was denied". resolved is whether an operator
-// recorded the outcome manually.
-func InWords(status string, resolved bool) string {
+// StatusPhrase returns a status as a phrase for a duplicate warning, such as "was denied". resolved is whether an
+// operator recorded the outcome manually.
+func StatusPhrase(status string, resolved bool) string {
 	switch status {
 	case RequestWaiting:
 		return "is waiting too"
@@ -53,14 +53,14 @@ func InWords(status string, resolved bool) string {
 	return "may have happened"
 }
 
-// DescribeSame describes one request or operation in a duplicate warning, such as: "ticket-42" was denied by "bob".
-// Pass an empty name or by if the reader isn't allowed to see it. Invisible characters are escaped.
-func DescribeSame(name, status string, resolved bool, by string) string {
+// DescribeDuplicate describes one request or operation in a duplicate warning, such as: "ticket-42" was denied by
+// "bob". Pass an empty name or by if the reader isn't allowed to see it. Invisible characters are escaped.
+func DescribeDuplicate(name, status string, resolved bool, by string) string {
 	text := "one that you can't read"
 	if name != "" {
 		text = strconv.Quote(name)
 	}
-	text += " " + InWords(status, resolved)
+	text += " " + StatusPhrase(status, resolved)
 	if by != "" {
 		text += " by " + strconv.Quote(by)
 	}
@@ -70,8 +70,8 @@ func DescribeSame(name, status string, resolved bool, by string) string {
 // The types of entries in a request's log.
 const (
 	EntryAsked     = "asked" // the request was submitted or renewed
-	EntryYes       = "yes"   // an approval
-	EntryNo        = "no"    // a denial
+	EntryApproval  = "yes"   // an approval
+	EntryDenial    = "no"    // a denial
 	EntryWithdrawn = "withdrawn"
 	EntryExpired   = "expired"
 	EntryVoided    = "voided" // an approval was invalidated, and its Rule was moved to this entry
@@ -92,7 +92,7 @@ func RequestStatus(known driver.Known) string {
 	case op != nil && op.Status != driver.Revoked && op.Intent == request.Intent:
 		// The intents must match, because Issue may have won a race for this ID with a grant of another kind.
 		return op.Status.String()
-	case last == EntryNo:
+	case last == EntryDenial:
 		return RequestDenied
 	case last == EntryExpired || op == nil && stage == 0: // [Q8]
 		return RequestExpired
@@ -141,22 +141,24 @@ func RequestLog(known driver.Known) []driver.RequestEntry {
 	return append(log, expiry)
 }
 
-// Counts reports whether log[i] is an approval that was given under rule since the request's latest submission [Q7].
-func Counts(log []driver.RequestEntry, i int, rule string) bool {
-	return log[i].Type == EntryYes && log[i].Rule == rule &&
+// IsCurrentApproval reports whether log[i] is an approval that was given under rule since the request's latest
+// submission [Q7].
+func IsCurrentApproval(log []driver.RequestEntry, i int, rule string) bool {
+	return log[i].Type == EntryApproval && log[i].Rule == rule &&
 		!slices.ContainsFunc(log[i:], func(e driver.RequestEntry) bool { return e.Type == EntryAsked })
 }
 
-// LastAskedRule returns the rule recorded with the request's latest submission, or "" if the log has no such entry.
-func LastAskedRule(request *driver.Request) string {
-	if current := SinceAsked(request.Log); len(current) > 0 && current[0].Type == EntryAsked {
+// LastSubmissionRule returns the rule recorded with the request's latest submission, or "" if the log has no such
+// entry.
+func LastSubmissionRule(request *driver.Request) string {
+	if current := SinceSubmission(request.Log); len(current) > 0 && current[0].Type == EntryAsked {
 		return current[0].Rule
 	}
 	return ""
 }
 
-// SinceAsked returns the entries from the latest submission onward, or the whole log if it has no submission.
-func SinceAsked(log []driver.RequestEntry) []driver.RequestEntry {
+// SinceSubmission returns the entries from the latest submission onward, or the whole log if it has no submission.
+func SinceSubmission(log []driver.RequestEntry) []driver.RequestEntry {
 	for i, e := range slices.Backward(log) {
 		if e.Type == EntryAsked {
 			return log[i:]
@@ -170,15 +172,15 @@ func SinceAsked(log []driver.RequestEntry) []driver.RequestEntry {
 func isUnderSatisfiedRule(log []driver.RequestEntry, i int) bool {
 	rule, approvals := log[i].Rule, 0
 	for other := range log {
-		if Counts(log, other, rule) {
+		if IsCurrentApproval(log, other, rule) {
 			approvals++
 		}
 	}
-	return Counts(log, i, rule) && approvals >= log[i].People
+	return IsCurrentApproval(log, i, rule) && approvals >= log[i].People
 }
 
-// LastRuled returns the newest entry that names a rule.
-func LastRuled(log []driver.RequestEntry) (last driver.RequestEntry) {
+// LastEntryWithRule returns the newest entry that names a rule.
+func LastEntryWithRule(log []driver.RequestEntry) (last driver.RequestEntry) {
 	for _, e := range log {
 		if e.Rule != "" {
 			last = e
@@ -206,15 +208,15 @@ func RequestEvents(known driver.Known, rule string) (events []HistoryEvent) {
 		}
 		event.IdentityProvider = e.IdentityProvider
 		event.Subject = e.Subject
-		if e.Type == EntryYes || e.Type == EntryNo {
+		if e.Type == EntryApproval || e.Type == EntryDenial {
 			event.What, event.Outcome = "answered", e.Type
 		}
 		switch {
-		case e.Type != EntryYes:
+		case e.Type != EntryApproval:
 		case e.Rule == "":
 			event.Effect = "is void"
 			event.Rule = findInvalidatedRule(log, i)
-		case !Counts(log, i, rule) && !isUnderSatisfiedRule(log, i):
+		case !IsCurrentApproval(log, i, rule) && !isUnderSatisfiedRule(log, i):
 			event.Effect = "no longer counts"
 		}
 		events = append(events, event)
@@ -227,7 +229,7 @@ func RequestEvents(known driver.Known, rule string) (events []HistoryEvent) {
 func findInvalidatedRule(log []driver.RequestEntry, index int) string {
 	approver, earlier := log[index].By, 0
 	for _, e := range log[:index] {
-		if e.Type == EntryYes && e.Rule == "" && e.By == approver {
+		if e.Type == EntryApproval && e.Rule == "" && e.By == approver {
 			earlier++
 		}
 	}

@@ -54,9 +54,9 @@ func AdminLogRetention(t *timings.Timings) time.Duration {
 // AdminLogName names the audit log among a store's optional features, in messages of the form "… are off, because …".
 const AdminLogName = "entries of the admin log"
 
-// TellUnrecorded logs a warning that e can't be written to the audit log. The warning is then the only record of the
-// change.
-func TellUnrecorded(ctx context.Context, log *slog.Logger, e driver.AdminEntry, cause error) {
+// WarnAuditWriteFailed logs a warning that e can't be written to the audit log. The warning is then the only record of
+// the change.
+func WarnAuditWriteFailed(ctx context.Context, log *slog.Logger, e driver.AdminEntry, cause error) {
 	log.WarnContext(ctx, "pawl: the store doesn't record who makes this change",
 		"what", e.Type, "by", e.By, "reason", cause.Error())
 }
@@ -72,9 +72,9 @@ func AdminLogOf(s driver.Store) (driver.AdminLogger, error) {
 	return l, nil
 }
 
-// WarnWithoutAdminLog calls [TellUnrecorded] with the default logger if s has no audit log.
+// WarnWithoutAdminLog calls [WarnAuditWriteFailed] with the default logger if s has no audit log.
 func WarnWithoutAdminLog(ctx context.Context, s driver.Store, entryType string) {
 	if _, err := AdminLogOf(s); err != nil {
-		TellUnrecorded(ctx, slog.Default(), driver.NewAdminEntry(ctx, entryType), err)
+		WarnAuditWriteFailed(ctx, slog.Default(), driver.NewAdminEntry(ctx, entryType), err)
 	}
 }

@@ -26,7 +26,7 @@ const (
 	ReasonPrecheck      = "precheck"
 	ReasonNotOwner      = "not_owner"
 	ReasonCallWindow    = "call_window_over"
-	ReasonNoPromise     = "no_promise"
+	ReasonNotIdempotent = "no_promise"
 	ReasonNotResolvable = "not_resolvable"
 	ReasonName          = "unclean_name"
 	ReasonUnapproved    = "unapproved"
@@ -86,7 +86,7 @@ func NotGranted(use driver.Use) error {
 	if use.IsKey() {
 		return Refused(ReasonKind, "this caller can't use key %s for this kind", Quoted(use.Name))
 	}
-	return Refused(ReasonGrant, "there is no grant %s for this caller", Named(use.Name))
+	return Refused(ReasonGrant, "there is no grant %s for this caller", QuoteWithHint(use.Name))
 }
 
 func newExpiredError(use driver.Use) error {

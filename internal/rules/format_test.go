@@ -63,11 +63,11 @@ func TestFormatOfEffects(t *testing.T) {
 func TestFormatOfVoid(t *testing.T) {
 	formattest.Frozen(t, VoidOf("bob", "left"), "the yes of bob is void: left")
 	log := []driver.RequestEntry{
-		{Type: EntryYes, By: "bob"},
-		{Type: EntryYes, By: "bobby"},
+		{Type: EntryApproval, By: "bob"},
+		{Type: EntryApproval, By: "bobby"},
 		{Type: EntryVoided, Why: "the yes of bobby is void", Rule: "second"},
 		{Type: EntryVoided, Why: "the yes of bob is void: left", Rule: "first"},
-		{Type: EntryYes, By: "bob"},
+		{Type: EntryApproval, By: "bob"},
 		{Type: EntryVoided, Why: "the yes of bob is void", Rule: "third"},
 	}
 	formattest.Frozen(t,

@@ -29,7 +29,7 @@ func GrantStatus(store driver.Identity, known driver.Known) string {
 
 // NextID suggests an ID for approving the same action again: ticket-42/2 after ticket-42, and then ticket-42/3.
 func NextID(id string) string {
-	id = spelling.Clean(id)
+	id = spelling.Normalize(id)
 	if base, number, ok := strings.Cut(id, "/"); ok && !strings.Contains(number, "/") {
 		if n, err := strconv.Atoi(number); err == nil && n > 1 {
 			return base + "/" + strconv.Itoa(n+1)

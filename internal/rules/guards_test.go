@@ -19,7 +19,7 @@ func TestOnlyTheCurrentOwnerEscalates(t *testing.T) { // [O1]
 		"another start time":    {Fence: 2, Since: begin},
 		"another operation":     {ID: driver.OperationID{1}, Fence: 2, Since: second.Since},
 	} {
-		if change, err := rules.HandOver(op, owner, "", begin); change.Write || !errors.Is(err, driver.ErrNotOwner) {
+		if change, err := rules.Escalate(op, owner, "", begin); change.Write || !errors.Is(err, driver.ErrNotOwner) {
 			t.Errorf("an owner with %s got the error %v, want ErrNotOwner", name, err)
 		}
 	}
@@ -46,7 +46,7 @@ func TestRenewNeverShortensALease(t *testing.T) { // [O4]
 
 func TestClosedCallWindowFailsOnlyAnActionThatWasNeverCalled(t *testing.T) { // [E5]
 	closed := &driver.Error{Class: driver.ErrNotOwner, Reason: rules.ReasonCallWindow}
-	if step := rules.WithoutPermission(rules.Situation{Called: true}, closed); step.Outcome.Final() {
+	if step := rules.StepWithoutPermit(rules.Situation{Called: true}, closed); step.Outcome.Final() {
 		t.Errorf("after a call, the owner reports %v", step.Outcome.Type)
 	}
 }
@@ -73,10 +73,10 @@ func TestMiddlewareOperationIsLeftAloneWhileItMayRun(t *testing.T) { // [B4]
 		Intent: driver.Intent{Kind: rules.KindHTTPRequest, Details: `{"fingerprint":"a"}`},
 		Status: driver.Admitted, LeaseUntil: begin.Add(time.Minute), CallBy: begin,
 	}
-	if !rules.WithoutClient(op, timings.Timings{}, op.LeaseUntil).Write {
+	if !rules.PostponeOrFail(op, timings.Timings{}, op.LeaseUntil).Write {
 		t.Fatal("the operation doesn't fail after its lease and its call window")
 	}
-	if rules.WithoutClient(op, timings.Timings{}, begin).Write {
+	if rules.PostponeOrFail(op, timings.Timings{}, begin).Write {
 		t.Error("the operation fails during its lease")
 	}
 	op.Standing = 1
@@ -150,7 +150,7 @@ func TestMissingGrantRevealsARequestOnlyToItsRequester(t *testing.T) { // [S1]
 			view: rules.View{Limits: rules.Limits{Kinds: []string{"deploy"}}}, caller: alice(),
 		},
 	} {
-		err := c.view.WithoutGrant(rules.Target{Caller: c.caller}, known)
+		err := c.view.ExplainMissingGrant(rules.Target{Caller: c.caller}, known)
 		if reveals := driver.ReasonOf(err) == rules.ReasonUnapproved; reveals != c.reveals {
 			t.Errorf("%s gets the error %v", name, err)
 		}

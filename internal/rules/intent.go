@@ -81,7 +81,7 @@ func WithTypes(recorded, requested driver.Intent, err error) error {
 // such field, it returns err. Field names are part of the details, and must not be logged [S2], so the hint stays
 // outside the driver.Error, whose text the gate logs.
 func ExplainTypes(err error, a, labelA, b, labelB string) error {
-	field, inA, inB := canonical.OtherType([]byte(a), []byte(b))
+	field, inA, inB := canonical.FirstTypeMismatch([]byte(a), []byte(b))
 	if field == "" {
 		return err
 	}

@@ -8,12 +8,12 @@ import (
 
 // storetest/wrong_test.go plants bugs in a copy of this file, so the file must not depend on the rest of the package.
 
-// ForgetAt returns when op may be purged if its kind has its own retention period for idempotency keys [P6]. margin is
-// the store's PurgeMargin. The SQL stores implement the same rule in their statements.
+// KeyPurgeTime returns when op may be purged if its kind has its own retention period for idempotency keys [P6]. margin
+// is the store's PurgeMargin. The SQL stores implement the same rule in their statements.
 //
 // It returns false if that period doesn't apply: op used a grant, hasn't succeeded or failed, or is marked as a
 // suspected duplicate.
-func ForgetAt(op *driver.Operation, retention, margin time.Duration) (time.Time, bool) {
+func KeyPurgeTime(op *driver.Operation, retention, margin time.Duration) (time.Time, bool) {
 	usesKey := op.Use.IsKey() && op.GrantExpiry.IsZero() // after an erasure, only the expiry identifies a grant
 	ended := op.Status == driver.Succeeded || op.Status == driver.Failed
 	if !usesKey || !ended || op.Marks != 0 {

@@ -260,7 +260,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p timings.Provider, add next) {
 	}
 	add(i+1, `reports "unknown"`, func(s *state) { report(s, rules.OutcomeUnknown) })
 	if !p.Complete() {
-		add(i+1, "leaves it to a person", func(s *state) { s.apply(rules.HandOver(s.operation(), by, "", s.now())) })
+		add(i+1, "leaves it to a person", func(s *state) { s.apply(rules.Escalate(s.operation(), by, "", s.now())) })
 	}
 }
 

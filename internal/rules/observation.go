@@ -16,7 +16,7 @@ import (
 // which must match exactly. The Python and TypeScript packages mirror it, and test/sdk compares their results.
 
 // CompareAndObserve compares the observed intent with op's, and passes the result to [Observe]. It follows the rules of
-// [Agrees], except that an erased operation requires an exact match.
+// [IntentsMatch], except that an erased operation requires an exact match.
 func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observation, now time.Time) driver.Change {
 	if op.Erased != nil { // only hashes of the details and the caller are left
 		if observed.For.matchesErased(secret, op) {
@@ -39,13 +39,13 @@ func CompareAndObserve(secret [32]byte, op driver.Operation, observed Observatio
 	return Observe(op, observed, same, now)
 }
 
-// Agrees reports whether the intent that a provider reported with the given outcome matches the approved intent.
+// IntentsMatch reports whether the intent that a provider reported with the given outcome matches the approved intent.
 // The provider may send a number or a boolean as a string, a currency in another case, and an amount with more or fewer
 // trailing zeros after its decimal point.
 //
 // Null matches any value, except in a failure. Such a failure could belong to a different call, and recording it could
 // lead an approver to approve an action again that has already happened.
-func Agrees(approved, reported driver.Intent, outcome OutcomeType) bool {
+func IntentsMatch(approved, reported driver.Intent, outcome OutcomeType) bool {
 	return (&intentMatcher{allowNull: outcome != OutcomeFailed}).matchIntents(approved, reported)
 }
 

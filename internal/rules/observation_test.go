@@ -34,13 +34,14 @@ func TestAgrees_AcceptsOnlyEquivalentValues(t *testing.T) {
 	} {
 		for want, values := range reports {
 			for _, reported := range values {
-				if got := rules.Agrees(refundOf(approved), refundOf(reported), rules.OutcomeSucceeded); got != want {
+				if got := rules.IntentsMatch(refundOf(approved), refundOf(reported),
+					rules.OutcomeSucceeded); got != want {
 					t.Errorf("approved %s, reported %s: got %v, want %v", approved, reported, got, want)
 				}
 			}
 		}
 	}
-	if rules.Agrees(refundOf("1"),
+	if rules.IntentsMatch(refundOf("1"),
 		driver.Intent{Kind: "credit.create", Details: refundOf("1").Details}, rules.OutcomeSucceeded) {
 		t.Error("another kind agrees")
 	}
@@ -52,7 +53,7 @@ func TestAgrees_Amounts(t *testing.T) {
 		approved := fmt.Sprint(float64(cents) / 100)
 		for _, other := range []int{cents, cents + 1, cents * 10, cents * 100, cents / 10, -cents} {
 			reported := fmt.Sprintf(`"%.2f"`, float64(other)/100)
-			if got := rules.Agrees(
+			if got := rules.IntentsMatch(
 				refundOf(approved), refundOf(reported), rules.OutcomeSucceeded,
 			); got != (other == cents) {
 				t.Fatalf("approved %s, reported %s: got %v", approved, reported, got)

@@ -137,7 +137,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 			c.applyObserved(out, entry)
 			return c.build(), nil
 		}
-		if out.Type == OutcomeNotSent && owner.Holds(op) && !op.Status.Settled() {
+		if out.Type == OutcomeNotSent && owner.HoldsPermit(op) && !op.Status.Settled() {
 			// Show the operator who reconciles the operation that this owner made no call [G3].
 			c.addEntry(entry, out, effectLogged)
 			return c.build(), NotOwner(op)
@@ -159,10 +159,10 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 			c.escalate(owner, describeInconclusiveFailure(out.Reason))
 		}
 	case OutcomeNotSent:
-		if owner.Holds(op) {
+		if owner.HoldsPermit(op) {
 			c.next.Standing, c.next.Permitted = op.Standing-1, 0 // [G6] earlier calls' permits stay outstanding
 		}
-		if owner.Holds(op) && op.Standing > 1 { // Permit logged this as "another call", so log its release too
+		if owner.HoldsPermit(op) && op.Standing > 1 { // Permit logged this as "another call", so log its release too
 			c.addEntry(entry, out, effectLogged)
 		}
 		if c.next.Standing > 0 { // to clients, Admitted with a reason means "nothing has run", but a call may have
@@ -175,7 +175,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 		c.setReason(out)
 		// This owner's permit is now used, and must never be released. If the permit is a former owner's, leave it, so
 		// that the former owner can still report "not sent".
-		if owner.Holds(op) {
+		if owner.HoldsPermit(op) {
 			c.next.Permitted = 0
 		}
 		c.releaseOwnership(delay)
@@ -187,7 +187,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 // hasInconclusiveFailure reports whether owner is a former owner whose failure proves nothing, because the outstanding
 // permit isn't known to be its own. Another owner's call can be in flight, or can have succeeded without a response.
 func (owner Owner) hasInconclusiveFailure(op driver.Operation) bool {
-	return !owner.Owns(op) && op.Standing > 0 && !owner.Holds(op) && op.Status != driver.Failed
+	return !owner.Owns(op) && op.Standing > 0 && !owner.HoldsPermit(op) && op.Status != driver.Failed
 }
 
 // ReportTask is Report for an owner outside the gate, which also uses a report to record the result of a lookup. If
@@ -198,7 +198,7 @@ func ReportTask(
 	if out.Type == OutcomeUnknown && isPending(out.Reason) { // [G7]
 		out.ProviderID = ProviderID(out.Reason)
 	}
-	if op.Status != driver.Conflict || !out.Final() || owner.Holds(op) {
+	if op.Status != driver.Conflict || !out.Final() || owner.HoldsPermit(op) {
 		return Report(op, owner, out, delay, now)
 	}
 	c := changeBuilder{next: op, now: now}
@@ -220,9 +220,9 @@ func NotOwner(op driver.Operation) error {
 	}
 }
 
-// HandOver escalates op to an operator, by setting its status to NeedsReconciliation. An owner uses it if it can
+// Escalate escalates op to an operator, by setting its status to NeedsReconciliation. An owner uses it if it can
 // neither determine the outcome nor safely call again. It returns ErrNotOwner unless owner owns op and op is open.
-func HandOver(op driver.Operation, owner Owner, reason string, now time.Time) (driver.Change, error) {
+func Escalate(op driver.Operation, owner Owner, reason string, now time.Time) (driver.Change, error) {
 	if !owner.Owns(op) || !op.Status.Open() {
 		return driver.Change{}, NotOwner(op)
 	}

@@ -241,7 +241,7 @@ func TestRecordedStateNeverRegresses(t *testing.T) {
 			case 5:
 				_ = r.apply(rules.Permit(r.Operation, by, promise, r.now))
 			case 6:
-				_ = r.apply(rules.HandOver(r.Operation, by, "", r.now))
+				_ = r.apply(rules.Escalate(r.Operation, by, "", r.now))
 			case 7:
 				_ = webhookFor("8", out.Type, "c")(r)
 			}

@@ -45,7 +45,7 @@ func Permit(op driver.Operation, owner Owner, provider timings.Provider, now tim
 	}
 	if op.Standing > 0 && !provider.Complete() {
 		const why = "an earlier call may have arrived, and the provider isn't declared to deduplicate calls"
-		return driver.Change{}, newPermitError(op, ReasonNoPromise, why)
+		return driver.Change{}, newPermitError(op, ReasonNotIdempotent, why)
 	}
 	c := changeBuilder{next: op, now: now, write: true}
 	c.next.Standing++
@@ -63,14 +63,14 @@ func Permit(op driver.Operation, owner Owner, provider timings.Provider, now tim
 // permit, Confirm only checks that it is still usable. A delayed owner can thus continue, and a retry doesn't add a
 // second permit [G1].
 func Confirm(op driver.Operation, owner Owner, provider timings.Provider, now time.Time) (driver.Change, error) {
-	if !owner.Holds(op) {
+	if !owner.HoldsPermit(op) {
 		return Permit(op, owner, provider, now)
 	}
 	return driver.Change{Next: op}, checkCallAllowed(op, owner, now)
 }
 
-// Holds reports whether op's latest call permit belongs to this owner, and can still be released.
-func (owner Owner) Holds(op driver.Operation) bool {
+// HoldsPermit reports whether op's latest call permit belongs to this owner, and can still be released.
+func (owner Owner) HoldsPermit(op driver.Operation) bool {
 	return op.Standing > 0 && op.Permitted == owner.Fence
 }
 
@@ -79,7 +79,7 @@ func (owner Owner) OwesReport(op driver.Operation) bool {
 	if owner.Owns(op) { // a report ends the lease, and postpones or cancels recovery
 		return op.Status.Open() && op.RecoverAt.Equal(op.LeaseUntil)
 	}
-	return owner.Holds(op) && !op.Status.Settled()
+	return owner.HoldsPermit(op) && !op.Status.Settled()
 }
 
 // checkCallAllowed returns nil if owner owns op, op is open, and neither the lease nor the call window has ended.

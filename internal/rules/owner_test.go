@@ -46,7 +46,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 		"the owner calls":                            {permit(by, 0, same), ""},
 		"the owner calls when its lease ends":        {permit(by, time.Minute, same), rules.ReasonNotOwner},
 		"the owner calls when the call window ends":  {permit(by, 0, func(o *driver.Operation) { o.CallBy = begin }), rules.ReasonCallWindow},
-		"C-D10 the owner calls while a call stands":  {permit(by, 0, func(o *driver.Operation) { o.Standing = 1 }), rules.ReasonNoPromise},
+		"C-D10 the owner calls while a call stands":  {permit(by, 0, func(o *driver.Operation) { o.Standing = 1 }), rules.ReasonNotIdempotent},
 		"an owner from before a restore calls":       {permit(restored, 0, same), rules.ReasonNotOwner},                                               // [A12]
 		"the owner calls in a conflict":              {permit(by, 0, func(o *driver.Operation) { o.Status = driver.Conflict }), rules.ReasonNotOwner}, // [M8]
 		"C-D2 recovery, while the lease is live":     {takeOver(time.Minute-1, driver.Admitted, -time.Minute), "skipped"},

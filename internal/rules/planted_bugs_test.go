@@ -71,7 +71,7 @@ var plantedBugs = map[string]func(*ruleSet){
 	"a call that was turned away clears the doubt about an earlier one": wrongReport(func(
 		o driver.Operation, by rules.Owner, out rules.Outcome, now time.Time,
 	) (driver.Change, error) {
-		if out.Type == rules.OutcomeNotSent && by.Holds(o) {
+		if out.Type == rules.OutcomeNotSent && by.HoldsPermit(o) {
 			o.Standing = 1
 		}
 		return rules.Report(o, by, out, 0, now)
@@ -131,7 +131,7 @@ func wrongPermit(wrong func(*driver.Operation, rules.Owner, *timings.Provider, t
 			return rules.Permit(told, by, p, now)
 		}
 		r.confirm = func(o driver.Operation, by rules.Owner, p timings.Provider, now time.Time) (driver.Change, error) {
-			if by.Holds(o) {
+			if by.HoldsPermit(o) {
 				return rules.Confirm(o, by, p, now)
 			}
 			return r.permit(o, by, p, now)

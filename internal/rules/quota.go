@@ -11,14 +11,14 @@ import (
 // requests under one rule (max_waiting). Package driver calls a quota a Count, and a quota slot a Place.
 
 const (
-	// MostPlaces is the maximum number of slots in a quota. MongoDB stores all slots of a quota in one document.
-	MostPlaces = 10_000
+	// MaxQuotaSlots is the maximum number of slots in a quota. MongoDB stores all slots of a quota in one document.
+	MaxQuotaSlots = 10_000
 
-	// SamePlaceWithin is how long a retry with the same request ID reuses its quota slot instead of consuming another.
-	SamePlaceWithin = time.Minute
+	// SlotReuseWindow is how long a retry with the same request ID reuses its quota slot instead of consuming another.
+	SlotReuseWindow = time.Minute
 
-	// CountingIsOn is the message that a store logs when RequireCounting has locked out older versions.
-	CountingIsOn = "pawl: per_day and only_asker are enabled, so the store needs Pawl 0.3 or later"
+	// QuotasEnabledMessage is the message that a store logs when RequireCounting has locked out older versions.
+	QuotasEnabledMessage = "pawl: per_day and only_asker are enabled, so the store needs Pawl 0.3 or later"
 )
 
 // MayBeInUse reports whether a store's list of operations has any, or couldn't be read. A store without operations is
@@ -27,13 +27,13 @@ func MayBeInUse(operations driver.Page[driver.Operation], err error) bool {
 	return err != nil || len(operations.Items) > 0
 }
 
-// CheckPlace validates a request for a quota slot, without checking whether a slot is available. It returns ErrInvalid
-// if the quota's size or period is out of range, and ErrMisconfigured if p is for another store.
-func CheckPlace(p driver.Place, storeID [16]byte) error {
+// CheckQuotaSlot validates a request for a quota slot, without checking whether a slot is available. It returns
+// ErrInvalid if the quota's size or period is out of range, and ErrMisconfigured if p is for another store.
+func CheckQuotaSlot(p driver.Place, storeID [16]byte) error {
 	switch {
-	case p.Most < 1 || p.Most > MostPlaces:
+	case p.Most < 1 || p.Most > MaxQuotaSlots:
 		return driver.Errorf(driver.ErrInvalid,
-			"a quota must have 1 to %d slots, but this one has %d", MostPlaces, p.Most)
+			"a quota must have 1 to %d slots, but this one has %d", MaxQuotaSlots, p.Most)
 	case p.Period <= 0:
 		return driver.Errorf(driver.ErrInvalid, "a quota's period must be positive, but this one is %v", p.Period)
 	case p.StoreID != storeID: // [A1]
@@ -43,9 +43,9 @@ func CheckPlace(p driver.Place, storeID [16]byte) error {
 	return nil
 }
 
-// NotCounting returns the error for requesting a quota slot before RequireCounting was called. Until then, older
-// versions can still use the store, and they auto-approve without consuming a slot.
-func NotCounting() error {
+// QuotasDisabledError returns the error for requesting a quota slot before RequireCounting was called. Until then,
+// older versions can still use the store, and they auto-approve without consuming a slot.
+func QuotasDisabledError() error {
 	return driver.Errorf(driver.ErrMisconfigured,
 		"versions of Pawl that don't enforce quotas can still use the store, so no slot was consumed; "+
 			"restart the instance, or call RequireCounting")
@@ -53,7 +53,7 @@ func NotCounting() error {
 
 // SameRule reports whether two approval requests have the same kind, and were last submitted under the same rule.
 func SameRule(a, b *driver.Request) bool {
-	return a.Intent.Kind == b.Intent.Kind && LastAskedRule(a) == LastAskedRule(b)
+	return a.Intent.Kind == b.Intent.Kind && LastSubmissionRule(a) == LastSubmissionRule(b)
 }
 
 // MayShareRule is like [SameRule] for a request that is stored as JSON. It returns true for a corrupt record, so that

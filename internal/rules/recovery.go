@@ -8,46 +8,46 @@ import (
 
 // This file decides the next step of an owner: the process that holds an operation's lease. The gate and workers carry
 // out the steps. An owner starts with FirstStep, and then passes each result to AfterLookup, AfterObservation, or
-// WithoutPermission.
+// StepWithoutPermit.
 //
 // A lookup is a read-only query to the provider for the outcome of an earlier call. The call window is the period in
 // which a provider call may start.
 
-// A Move is the type of a [Step]. The zero value escalates to an operator.
-type Move uint8
+// A StepType is the type of a [Step]. The zero value escalates to an operator.
+type StepType uint8
 
 // The moves.
 const (
-	MoveHandOver Move = iota // escalate to an operator, with the reason in the step's outcome
-	MoveLeave                // write nothing, because the operation isn't this owner's to change
-	MoveReport               // report the step's outcome
-	MoveObserve              // record the step's outcome with CompareAndObserve
-	MoveLookUp               // query the provider for the outcome
-	MoveCall                 // acquire a call permit, and call the provider
+	StepEscalate StepType = iota // escalate to an operator, with the reason in the step's outcome
+	StepSkip                     // write nothing, because the operation isn't this owner's to change
+	StepReport                   // report the step's outcome
+	StepObserve                  // record the step's outcome with CompareAndObserve
+	StepLookUp                   // query the provider for the outcome
+	StepCall                     // acquire a call permit, and call the provider
 )
 
 // A Step is an owner's next move, with the outcome to record, if any.
 type Step struct {
-	Move    Move
+	Type    StepType
 	Outcome Outcome
 }
 
 func newEscalationStep(reason string) Step {
-	return Step{Move: MoveHandOver, Outcome: Outcome{Reason: reason}.Bounded()}
+	return Step{Type: StepEscalate, Outcome: Outcome{Reason: reason}.Bounded()}
 }
 
 func newReportStep(t OutcomeType, reason string) Step {
-	return Step{Move: MoveReport, Outcome: Outcome{Type: t, Reason: reason}.Bounded()}
+	return Step{Type: StepReport, Outcome: Outcome{Type: t, Reason: reason}.Bounded()}
 }
 
 // A Situation is the input to the recovery rules: the state of an operation, and the capabilities of its handler.
 type Situation struct {
-	Called  bool // an earlier owner's call may have reached the provider
-	Finds   bool // the handler supports lookups
-	Promise bool // the provider deduplicates calls by idempotency key
-	Young   bool // the first owner's full lease hasn't elapsed, so its call may well be in flight
-	Overdue bool // the call window had ended when this owner took over
-	Holds   bool // this owner may have an outstanding call permit, which it hasn't used
+	Called        bool // an earlier owner's call may have reached the provider
+	CanLookUp     bool // the handler supports lookups
+	Idempotent    bool // the provider deduplicates calls by idempotency key
+	InFirstLease  bool // the first owner's full lease hasn't elapsed, so its call may well be in flight
+	Overdue       bool // the call window had ended when this owner took over
+	MayHoldPermit bool // this owner may have an outstanding call permit, which it hasn't used
 
 	Reason string // the operation's reason when this owner took over; a worker leaves it empty
 }
@@ -61,15 +61,15 @@ func (s Situation) hasProviderID() bool { return ProviderID(s.Reason) != "" }
 func FirstStep(s Situation) Step {
 	switch {
 	case !s.Called:
-		return Step{Move: MoveCall}
-	case s.Finds:
-		return Step{Move: MoveLookUp}
+		return Step{Type: StepCall}
+	case s.CanLookUp:
+		return Step{Type: StepLookUp}
 	case s.hasProviderID() && s.Overdue:
 		return newEscalationStep("the provider has the action, but no webhook has told its outcome in time")
 	case s.hasProviderID(): // [G7] without lookups, only a webhook can deliver the outcome
 		return newReportStep(OutcomeUnknown, s.Reason)
-	case s.Promise:
-		return Step{Move: MoveCall}
+	case s.Idempotent:
+		return Step{Type: StepCall}
 	}
 	return newEscalationStep("a call may have reached the provider, and the handler has no Find")
 }
@@ -84,14 +84,14 @@ func AfterLookup(s Situation, lookup Outcome, failed bool) Step {
 		return step
 	case lookup.Type == OutcomeUnknown: // still pending; never escalate, because an operator couldn't decide either
 		lookup.Reason = cmp.Or(lookup.Reason, Pending(""))
-		return Step{Move: MoveReport, Outcome: lookup}
+		return Step{Type: StepReport, Outcome: lookup}
 	case lookup.Type != OutcomeAbsent:
-		return Step{Move: MoveObserve, Outcome: lookup}
+		return Step{Type: StepObserve, Outcome: lookup}
 	case s.hasProviderID(): // [G7]
 		return decideAfterFailedLookup(s, "it doesn't find the action that the provider has accepted")
-	case s.Promise:
-		return Step{Move: MoveCall}
-	case s.Young:
+	case s.Idempotent:
+		return Step{Type: StepCall}
+	case s.InFirstLease:
 		return newReportStep(OutcomeUnknown, "the provider doesn't have the call yet")
 	}
 	return newEscalationStep("the provider has no such call, but an earlier one can still arrive") // [E2]
@@ -113,7 +113,7 @@ func AfterObservation(status driver.Status, lookup Outcome) Step {
 	if status.Open() {
 		return newEscalationStep(describeInconclusiveFailure(lookup.Reason))
 	}
-	return Step{Move: MoveLeave}
+	return Step{Type: StepSkip}
 }
 
 // NeverStarted returns the failure reason for an action that didn't start within its call window. last, which may be
@@ -126,20 +126,20 @@ func NeverStarted(last string) string {
 	return truncateUTF8(reason, MaxReason)
 }
 
-// WithoutPermission returns the step for an owner that couldn't get a usable call permit. cause is the store's
+// StepWithoutPermit returns the step for an owner that couldn't get a usable call permit. cause is the store's
 // rejection, or the error that prevented a timely response. Unless the operation fails or is escalated, an owner that
 // may hold a permit releases it by reporting "not sent", so that the next owner can make the call.
-func WithoutPermission(s Situation, cause error) Step {
+func StepWithoutPermit(s Situation, cause error) Step {
 	switch reason := driver.ReasonOf(cause); {
 	case reason == ReasonCallWindow && !s.Called: // [E5] no call can have been sent
 		return newReportStep(OutcomeFailed, NeverStarted(s.Reason))
 	case reason == ReasonCallWindow:
 		return newEscalationStep("a call may have reached the provider, and the time for another one is over")
-	case reason == ReasonNoPromise && s.Called:
+	case reason == ReasonNotIdempotent && s.Called:
 		return newEscalationStep("a call may have reached the provider, which doesn't promise to recognize its key")
 	}
-	if !s.Holds {
-		return Step{Move: MoveLeave}
+	if !s.MayHoldPermit {
+		return Step{Type: StepSkip}
 	}
 	return newReportStep(OutcomeNotSent, "the store didn't permit the call in time") // [G3]
 }

@@ -18,68 +18,68 @@ func TestRecoveryChoosesTheNextStep(t *testing.T) { // [E2, E5, G3, G5, G7]
 	unanswered := rules.WithProviderID("the provider didn't answer a lookup", "SM1")
 	for name, c := range map[string]struct {
 		got     rules.Step
-		move    rules.Move
+		move    rules.StepType
 		outcome rules.OutcomeType
 		reason  string
 	}{
-		"no call has left":       {got: rules.FirstStep(situation{Finds: true}), move: rules.MoveCall},
-		"a lookup comes first":   {got: rules.FirstStep(situation{Called: true, Finds: true, Promise: true}), move: rules.MoveLookUp},
-		"only a promise":         {got: rules.FirstStep(situation{Called: true, Promise: true}), move: rules.MoveCall},
-		"neither of them":        {got: rules.FirstStep(situation{Called: true}), move: rules.MoveHandOver, reason: "no Find"},
-		"found":                  {got: rules.AfterLookup(situation{}, paid, false), move: rules.MoveObserve, outcome: rules.OutcomeSucceeded},
-		"found, and an error":    {got: rules.AfterLookup(situation{}, paid, true), move: rules.MoveReport},
-		"absent, and a promise":  {got: rules.AfterLookup(situation{Promise: true}, absent, false), move: rules.MoveCall},
-		"absent, and young":      {got: rules.AfterLookup(situation{Young: true}, absent, false), move: rules.MoveReport},
-		"absent":                 {got: rules.AfterLookup(situation{}, absent, false), move: rules.MoveHandOver, reason: "can still arrive"},
-		"a lookup fails":         {got: rules.AfterLookup(situation{}, locked, true), move: rules.MoveReport, reason: "401"},
-		"it fails when overdue":  {got: rules.AfterLookup(situation{Overdue: true}, locked, true), move: rules.MoveHandOver, reason: "401"},
-		"pending when overdue":   {got: rules.AfterLookup(situation{Overdue: true}, rules.Outcome{}, false), move: rules.MoveReport},
-		"an answer that settled": {got: rules.AfterObservation(driver.Failed, rules.Outcome{}), move: rules.MoveLeave},
-		"an answer that didn't":  {got: rules.AfterObservation(driver.Unknown, rules.Outcome{Reason: "closed"}), move: rules.MoveHandOver, reason: "closed"},
+		"no call has left":       {got: rules.FirstStep(situation{CanLookUp: true}), move: rules.StepCall},
+		"a lookup comes first":   {got: rules.FirstStep(situation{Called: true, CanLookUp: true, Idempotent: true}), move: rules.StepLookUp},
+		"only a promise":         {got: rules.FirstStep(situation{Called: true, Idempotent: true}), move: rules.StepCall},
+		"neither of them":        {got: rules.FirstStep(situation{Called: true}), move: rules.StepEscalate, reason: "no Find"},
+		"found":                  {got: rules.AfterLookup(situation{}, paid, false), move: rules.StepObserve, outcome: rules.OutcomeSucceeded},
+		"found, and an error":    {got: rules.AfterLookup(situation{}, paid, true), move: rules.StepReport},
+		"absent, and a promise":  {got: rules.AfterLookup(situation{Idempotent: true}, absent, false), move: rules.StepCall},
+		"absent, and young":      {got: rules.AfterLookup(situation{InFirstLease: true}, absent, false), move: rules.StepReport},
+		"absent":                 {got: rules.AfterLookup(situation{}, absent, false), move: rules.StepEscalate, reason: "can still arrive"},
+		"a lookup fails":         {got: rules.AfterLookup(situation{}, locked, true), move: rules.StepReport, reason: "401"},
+		"it fails when overdue":  {got: rules.AfterLookup(situation{Overdue: true}, locked, true), move: rules.StepEscalate, reason: "401"},
+		"pending when overdue":   {got: rules.AfterLookup(situation{Overdue: true}, rules.Outcome{}, false), move: rules.StepReport},
+		"an answer that settled": {got: rules.AfterObservation(driver.Failed, rules.Outcome{}), move: rules.StepSkip},
+		"an answer that didn't":  {got: rules.AfterObservation(driver.Unknown, rules.Outcome{Reason: "closed"}), move: rules.StepEscalate, reason: "closed"},
 		"pending, and only a webhook can tell": {
-			got:  rules.FirstStep(situation{Called: true, Promise: true, Reason: pending}),
-			move: rules.MoveReport, reason: "queued",
+			got:  rules.FirstStep(situation{Called: true, Idempotent: true, Reason: pending}),
+			move: rules.StepReport, reason: "queued",
 		},
 		"pending, and no webhook in time": {
-			got:  rules.FirstStep(situation{Called: true, Promise: true, Overdue: true, Reason: pending}),
-			move: rules.MoveHandOver,
+			got:  rules.FirstStep(situation{Called: true, Idempotent: true, Overdue: true, Reason: pending}),
+			move: rules.StepEscalate,
 		},
 		"pending, and then absent": {
-			got:  rules.AfterLookup(situation{Promise: true, Reason: pending}, absent, false),
-			move: rules.MoveReport, reason: "doesn't find",
+			got:  rules.AfterLookup(situation{Idempotent: true, Reason: pending}, absent, false),
+			move: rules.StepReport, reason: "doesn't find",
 		},
 		"pending for long, and one lookup fails": {
 			got:  rules.AfterLookup(situation{Overdue: true, Reason: pending}, locked, true),
-			move: rules.MoveReport, reason: "401",
+			move: rules.StepReport, reason: "401",
 		},
 		"pending for long, and the next lookup fails too": {
 			got:  rules.AfterLookup(situation{Overdue: true, Reason: unanswered}, locked, true),
-			move: rules.MoveHandOver, reason: "401",
+			move: rules.StepEscalate, reason: "401",
 		},
 		"turned away until the end": {
-			got:  rules.WithoutPermission(situation{Reason: "status 429"}, refusal(rules.ReasonCallWindow)),
-			move: rules.MoveReport, outcome: rules.OutcomeFailed, reason: "status 429",
+			got:  rules.StepWithoutPermit(situation{Reason: "status 429"}, refusal(rules.ReasonCallWindow)),
+			move: rules.StepReport, outcome: rules.OutcomeFailed, reason: "status 429",
 		},
 		"too late for a first call": {
-			got:  rules.WithoutPermission(situation{}, refusal(rules.ReasonCallWindow)),
-			move: rules.MoveReport, outcome: rules.OutcomeFailed,
+			got:  rules.StepWithoutPermit(situation{}, refusal(rules.ReasonCallWindow)),
+			move: rules.StepReport, outcome: rules.OutcomeFailed,
 		},
 		"too late for another call": {
-			got:  rules.WithoutPermission(situation{Called: true}, refusal(rules.ReasonCallWindow)),
-			move: rules.MoveHandOver,
+			got:  rules.StepWithoutPermit(situation{Called: true}, refusal(rules.ReasonCallWindow)),
+			move: rules.StepEscalate,
 		},
-		"no promise":    {got: rules.WithoutPermission(situation{Called: true}, refusal(rules.ReasonNoPromise)), move: rules.MoveHandOver},
-		"another owner": {got: rules.WithoutPermission(situation{}, refusal(rules.ReasonNotOwner)), move: rules.MoveLeave},
+		"no promise":    {got: rules.StepWithoutPermit(situation{Called: true}, refusal(rules.ReasonNotIdempotent)), move: rules.StepEscalate},
+		"another owner": {got: rules.StepWithoutPermit(situation{}, refusal(rules.ReasonNotOwner)), move: rules.StepSkip},
 		"another owner, and an unused permission": {
-			got:  rules.WithoutPermission(situation{Holds: true}, refusal(rules.ReasonNotOwner)),
-			move: rules.MoveReport, outcome: rules.OutcomeNotSent,
+			got:  rules.StepWithoutPermit(situation{MayHoldPermit: true}, refusal(rules.ReasonNotOwner)),
+			move: rules.StepReport, outcome: rules.OutcomeNotSent,
 		},
 		"no answer": {
-			got:  rules.WithoutPermission(situation{Called: true, Holds: true}, errors.New("lost")),
-			move: rules.MoveReport, outcome: rules.OutcomeNotSent,
+			got:  rules.StepWithoutPermit(situation{Called: true, MayHoldPermit: true}, errors.New("lost")),
+			move: rules.StepReport, outcome: rules.OutcomeNotSent,
 		},
 	} {
-		if c.got.Move != c.move || c.got.Outcome.Type != c.outcome ||
+		if c.got.Type != c.move || c.got.Outcome.Type != c.outcome ||
 			!strings.Contains(c.got.Outcome.Reason, c.reason) {
 			t.Errorf("%s: got %+v", name, c.got)
 		}

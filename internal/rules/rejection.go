@@ -38,7 +38,7 @@ func (v View) Explain(target Target, known driver.Known) (driver.Operation, erro
 	}
 	if target.Terms == driver.TermsStored && known.Grant != nil &&
 		!v.Limits.Allow(target.Caller.Tenant, known.Grant.Intent.Kind, target.Use.Issuer) { // [S1]
-		return driver.Operation{}, NotFor(target.Caller, known.Grant.For, NotGranted(target.Use))
+		return driver.Operation{}, WrapIfOtherCaller(target.Caller, known.Grant.For, NotGranted(target.Use))
 	}
 	n := driver.NewOperation{
 		StoreID: v.Store.StoreID, ID: target.ID, Use: target.Use, Intent: target.Intent, Caller: target.Caller,
@@ -56,9 +56,9 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 	limits := effectiveLimits(v.Store, known)
 	switch failed {
 	case termGrant:
-		return v.WithoutGrant(target, known)
+		return v.ExplainMissingGrant(target, known)
 	case termCaller:
-		return NotFor(target.Caller, known.Grant.For, NotGranted(target.Use))
+		return WrapIfOtherCaller(target.Caller, known.Grant.For, NotGranted(target.Use))
 	case termIntent:
 		return WithTypes(known.Grant.Intent, target.Intent, Refused(ReasonIntent,
 			"the intent that was approved as %s differs from this request's intent, so this request started nothing; "+
@@ -116,7 +116,7 @@ func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation,
 		return driver.Operation{}, driver.Errorf("",
 			"operation %s has the ID of another grant or key; the store's rows are damaged", op.ID)
 	case !same.Identity: // [S1]
-		return driver.Operation{}, NotFor(target.Caller, op.Caller, NotGranted(target.Use))
+		return driver.Operation{}, WrapIfOtherCaller(target.Caller, op.Caller, NotGranted(target.Use))
 	case !v.Limits.Allow(target.Caller.Tenant, op.Intent.Kind, target.Use.Issuer): // [S1]
 		return driver.Operation{}, NotGranted(target.Use)
 	case op.Status == driver.Revoked:
@@ -130,9 +130,9 @@ func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation,
 	return op, nil // [A8] even if the grant has expired since
 }
 
-// WithoutGrant returns the rejection for a grant that doesn't exist. If an approval request has that ID, the error
-// reveals it only to its requester [S1].
-func (v View) WithoutGrant(target Target, known driver.Known) error {
+// ExplainMissingGrant returns the rejection for a grant that doesn't exist. If an approval request has that ID, the
+// error reveals it only to its requester [S1].
+func (v View) ExplainMissingGrant(target Target, known driver.Known) error {
 	if q := known.Request; q == nil || !q.For.SameIdentity(target.Caller) ||
 		!v.Limits.Allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer) {
 		return NotGranted(target.Use)
@@ -152,29 +152,29 @@ func (v View) Visible(op driver.Operation, c driver.Caller) bool {
 // OtherCaller is the cause of a rejection if the grant belongs to a different caller. It is for logs only, because it
 // reveals that the grant exists [S1].
 type OtherCaller struct {
-	Refusal error // the error to return to the caller
-	Alike   bool  // the names differ only by case, spaces, or invisible characters
+	Rejection error // the error to return to the caller
+	Alike     bool  // the names differ only by case, spaces, or invisible characters
 }
 
 // Error implements error.
 func (OtherCaller) Error() string { return "the grant is for another caller" }
 
-// NotFor returns rejection unchanged if caller is the approved caller. Otherwise, it returns an error with the same
-// text, and with [OtherCaller] as its cause.
-func NotFor(caller, approved driver.Caller, rejection error) error {
+// WrapIfOtherCaller returns rejection unchanged if caller is the approved caller. Otherwise, it returns an error with
+// the same text, and with [OtherCaller] as its cause.
+func WrapIfOtherCaller(caller, approved driver.Caller, rejection error) error {
 	if caller.SameIdentity(approved) {
 		return rejection
 	}
 	return &driver.Error{Class: driver.ErrRefused, Reason: ReasonCaller, Text: rejection.Error(), Cause: OtherCaller{
-		Refusal: rejection,
+		Rejection: rejection,
 		Alike: spelling.Alike(caller.Principal, approved.Principal) &&
 			spelling.Alike(caller.Tenant, approved.Tenant) &&
 			spelling.Alike(caller.IdentityProvider, approved.IdentityProvider),
 	}}
 }
 
-// IsRefusal reports whether err is a definite rejection, so that no admission of the request would succeed now.
-func IsRefusal(err error) bool {
+// IsRejection reports whether err is a definite rejection, so that no admission of the request would succeed now.
+func IsRejection(err error) bool {
 	class := driver.ClassOf(err)
 	return class == driver.ErrRefused || class == driver.ErrExpired || class == driver.ErrKeyReused
 }

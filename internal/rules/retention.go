@@ -10,8 +10,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// MostRetentions is the maximum number of kinds with their own retention period. Each one adds work to every purge.
-const MostRetentions = 100
+// MaxKeyRetentions is the maximum number of kinds with their own retention period. Each one adds work to every purge.
+const MaxKeyRetentions = 100
 
 // CheckRetention validates a kind and its retention period for idempotency keys. It returns ErrInvalid unless the
 // period is between CallWindow and RetainOperations, or is zero, which selects RetainOperations.

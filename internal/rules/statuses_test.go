@@ -26,7 +26,7 @@ func TestDiagramOfStatuses(t *testing.T) {
 			owner1(kind, "a"), owner2(kind, "a"), webhook(kind, "a", true), webhook(kind, "a", false), resolve)
 	}
 	events = append(events, func(r *row) error {
-		return r.apply(rules.HandOver(r.Operation, rules.OwnerOf(r.Operation), "in doubt", r.now))
+		return r.apply(rules.Escalate(r.Operation, rules.OwnerOf(r.Operation), "in doubt", r.now))
 	})
 
 	possible := map[string]bool{}

@@ -9,8 +9,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// An Adoption is a change to the stored timings, which all instances share.
-type Adoption struct {
+// A TimingsChange is a change to the stored timings, which all instances share.
+type TimingsChange struct {
 	From, To timings.Agreed
 	// SteadyClock is true if the store's clock can never step back to before a purge, regardless of ClockStepBound.
 	SteadyClock bool
@@ -25,7 +25,7 @@ type Adoption struct {
 // excludes every grant that is old enough to be one of them.
 //
 // The store's own grants aren't affected, because they are deleted with their operations.
-func (a Adoption) Epoch(current driver.Epoch, now time.Time) (next driver.Epoch, moved bool) {
+func (a TimingsChange) Epoch(current driver.Epoch, now time.Time) (next driver.Epoch, moved bool) {
 	leeway := a.From["AdmissionLeeway"]
 	extension := a.To["AdmissionLeeway"] - leeway
 	if !a.SteadyClock {
@@ -38,8 +38,9 @@ func (a Adoption) Epoch(current driver.Epoch, now time.Time) (next driver.Epoch,
 	return driver.Epoch{Number: current.Number, Since: since}, true // [P5]
 }
 
-// TellShutOut logs a warning that, after a change of timings, the store rejects external grants issued before e.Since.
-func TellShutOut(ctx context.Context, log *slog.Logger, e driver.Epoch) {
+// WarnGrantCutoff logs a warning that, after a change of timings, the store rejects external grants issued before
+// e.Since.
+func WarnGrantCutoff(ctx context.Context, log *slog.Logger, e driver.Epoch) {
 	log.WarnContext(ctx, "pawl: with the new timings, a grant whose operation was deleted could be used again, "+
 		"so the store now rejects grants that other issuers signed earlier; "+
 		"if such a grant hasn't expired and is still needed, "+

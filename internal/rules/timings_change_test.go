@@ -11,7 +11,7 @@ import (
 )
 
 // adopter returns the epoch after a change of timings.
-type adopter func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch
+type adopter func(a rules.TimingsChange, e driver.Epoch, now time.Time) driver.Epoch
 
 // changeOne changes one duration at random, and then as few others as the rules demand.
 func changeOne(r *rand.Rand, t timings.Timings) timings.Timings {
@@ -43,7 +43,7 @@ func runsAgain(r *rand.Rand, adopt adopter) bool {
 			now.Sub(settled) >= t.RetainOperations && now.Sub(n.ExpiresAt) > t.AdmissionLeeway+t.PurgeMargin
 		if r.IntN(10) == 0 {
 			store.Timings = changeOne(r, t)
-			epoch = adopt(rules.Adoption{From: t.Agreed(), To: store.Timings.Agreed()}, epoch, now)
+			epoch = adopt(rules.TimingsChange{From: t.Agreed(), To: store.Timings.Agreed()}, epoch, now)
 		}
 		k := driver.Known{Now: now.Add(-store.Timings.ClockStepBound), Epoch: epoch}
 		if purged && rules.FailedTerm(&store, &n, k, false) == "" {
@@ -55,24 +55,24 @@ func runsAgain(r *rand.Rand, adopt adopter) bool {
 
 // TestAdoption_NoPurgedGrantRunsAgain tries many series of changes. Each wrong rule must let a grant through [P5].
 func TestAdoption_NoPurgedGrantRunsAgain(t *testing.T) {
-	right := func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch {
+	right := func(a rules.TimingsChange, e driver.Epoch, now time.Time) driver.Epoch {
 		next, _ := a.Epoch(e, now)
 		return next
 	}
 	for name, adopt := range map[string]adopter{
 		"right":             right,
-		"shuts nothing out": func(_ rules.Adoption, e driver.Epoch, _ time.Time) driver.Epoch { return e },
-		"ignores clock steps": func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch {
+		"shuts nothing out": func(_ rules.TimingsChange, e driver.Epoch, _ time.Time) driver.Epoch { return e },
+		"ignores clock steps": func(a rules.TimingsChange, e driver.Epoch, now time.Time) driver.Epoch {
 			a.SteadyClock = true
 			return right(a, e, now)
 		},
-		"trusts the present margin": func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch {
+		"trusts the present margin": func(a rules.TimingsChange, e driver.Epoch, now time.Time) driver.Epoch {
 			if a.To["AdmissionLeeway"]+a.To["ClockStepBound"] <= a.From["AdmissionLeeway"]+a.From["PurgeMargin"] {
 				return e
 			}
 			return right(a, e, now)
 		},
-		"trusts the present retention": func(a rules.Adoption, e driver.Epoch, now time.Time) driver.Epoch {
+		"trusts the present retention": func(a rules.TimingsChange, e driver.Epoch, now time.Time) driver.Epoch {
 			e.Since = now.Add(a.From["IssueSkew"] - a.From["RetainOperations"])
 			return e
 		},
@@ -95,7 +95,7 @@ func TestAdoption_AdvancesTheEpochOnlyIfNecessary(t *testing.T) {
 	for name := range from {
 		for _, by := range []time.Duration{-time.Second, time.Second} {
 			for _, steady := range []bool{false, true} {
-				a := rules.Adoption{From: from, To: timings.Timings{}.Filled().Agreed(), SteadyClock: steady}
+				a := rules.TimingsChange{From: from, To: timings.Timings{}.Filled().Agreed(), SteadyClock: steady}
 				a.To[name] += by
 				want := driver.Epoch{Number: 7}
 				if by > 0 && (name == "AdmissionLeeway" || name == "ClockStepBound" && !steady) {

@@ -62,10 +62,10 @@ func ToolLabel(s string) string {
 	return strings.ToValidUTF8(s[:MaxToolLabel-len(cut)], "") + cut
 }
 
-// HandOverAgain returns the change for an owner that escalates op a second time. That is normally a retry, and changes
+// EscalateAgain returns the change for an owner that escalates op a second time. That is normally a retry, and changes
 // nothing. If op is an overdue tool call, the new reason records how the tool ended, which other proxies can't see
 // otherwise [T5].
-func HandOverAgain(op driver.Operation, owner Owner, reason string, now time.Time) driver.Change {
+func EscalateAgain(op driver.Operation, owner Owner, reason string, now time.Time) driver.Change {
 	c := changeBuilder{next: op, now: now}
 	if isOverdueTool(op) && reason != ToolOverdue {
 		c.next.LeaseUntil = now // see ToolEndedAt

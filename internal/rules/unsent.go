@@ -37,10 +37,10 @@ func TakeOverForClient(op driver.Operation, lease time.Duration, now time.Time) 
 // time before an operation counts as stalled.
 func ClientInterval(t timings.Timings) time.Duration { return StalledAfter(t) / 3 }
 
-// WithoutClient returns the change for an operation that is due for recovery, but whose client hasn't retried. After
+// PostponeOrFail returns the change for an operation that is due for recovery, but whose client hasn't retried. After
 // the call window, the operation fails. Before that, its recovery is postponed to the end of the window, so that it
 // doesn't count as stalled. Neither case involves an operator [B4].
-func WithoutClient(op driver.Operation, t timings.Timings, now time.Time) driver.Change {
+func PostponeOrFail(op driver.Operation, t timings.Timings, now time.Time) driver.Change {
 	c := changeBuilder{next: op, now: now}
 	switch {
 	case !AwaitsClient(op) || now.Before(op.LeaseUntil):

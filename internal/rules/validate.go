@@ -129,9 +129,10 @@ func ParseID(s string) (driver.OperationID, error) {
 	return id, nil
 }
 
-// Named quotes a name for a "not found" error, and points out a hard-to-see flaw in it, such as a trailing space.
-func Named(name string) string {
-	if flaw := spelling.Flaw(name); flaw != "" {
+// QuoteWithHint quotes a name for a "not found" error, and points out a hard-to-see flaw in it, such as a trailing
+// space.
+func QuoteWithHint(name string) string {
+	if flaw := spelling.DescribeNonNormalized(name); flaw != "" {
 		return fmt.Sprintf("%s, with %s,", Quoted(name), flaw)
 	}
 	return Quoted(name)

@@ -13,9 +13,9 @@ import (
 // List is the content of a file that contains bearer tokens or webhook secrets.
 type List struct {
 	Secrets []string // the file's whitespace-separated words, without byte order marks (BOMs)
-	// Marked lists the secrets that are preceded by a BOM, with the BOM included. Another application that reads the
+	// WithBOM lists the secrets that are preceded by a BOM, with the BOM included. Another application that reads the
 	// same file may treat the BOM as part of the secret.
-	Marked   []string
+	WithBOM  []string
 	Warnings []string // likely formatting errors
 }
 
@@ -31,7 +31,7 @@ func ReadList(path string) (list List, err error) {
 			continue
 		}
 		if list.Secrets = append(list.Secrets, plain); hasBOM {
-			list.Marked = append(list.Marked, word)
+			list.WithBOM = append(list.WithBOM, word)
 		}
 	}
 	if list.Secrets == nil {
@@ -39,7 +39,7 @@ func ReadList(path string) (list List, err error) {
 	}
 	for i, line := range strings.Split(stripBOMs(text), "\n") {
 		list.Warnings = append(list.Warnings,
-			Doubts(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
+			TypoWarnings(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
 	}
 	if n := len(list.Secrets); n > 1 {
 		list.Warnings = append(list.Warnings, fmt.Sprintf(
@@ -63,7 +63,7 @@ func Password(path string) (password string, warnings []string, err error) {
 			"the password file " + path + " is empty; write the password into it, unless the database needs none",
 		}, nil
 	}
-	return password, Doubts("the password in "+path, password), nil
+	return password, TypoWarnings("the password in "+path, password), nil
 }
 
 // Token extracts a client's bearer token from text, which can be the raw content of a file. It removes BOMs and
@@ -87,17 +87,17 @@ func Token(text string) (string, error) {
 // "=" after the equals sign, so that it doesn't match base64 padding.
 var assignmentPattern = regexp.MustCompile(`^(export |set |\$env:)?[A-Za-z_]\w* ?= ?[!-<>-~]`)
 
-// Doubts returns a warning if secret contains something that is probably unintended, such as quotes, and otherwise nil.
-// name describes the secret's location for the warning.
-func Doubts(name, secret string) []string {
+// TypoWarnings returns a warning if secret contains something that is probably unintended, such as quotes, and
+// otherwise nil. name describes the secret's location for the warning.
+func TypoWarnings(name, secret string) []string {
 	var problem string
 	switch {
 	case !utf8.ValidString(secret) || strings.Contains(secret, "\x00"):
 		problem = "bytes that aren't UTF-8 text, perhaps from Latin-1 or UTF-16"
 	case assignmentPattern.MatchString(secret):
 		problem = "the form NAME=value"
-	case spelling.Stray(secret) != "":
-		problem = spelling.Stray(secret)
+	case spelling.StrayChar(secret) != "":
+		problem = spelling.StrayChar(secret)
 	case strings.ContainsAny(secret, "\r\n"):
 		problem = "a line break, so perhaps it was wrapped"
 	default:

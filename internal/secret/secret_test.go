@@ -67,9 +67,9 @@ func TestReadersReturnSecretOrExplainFormatProblem(t *testing.T) {
 		l, err := ReadList(path)
 		check("ReadList", strings.Join(l.Secrets, "\n"), l.Warnings, err)
 		token, err := Token(string(saved))
-		check("Token", token, Doubts("it", token), err)
+		check("Token", token, TypoWarnings("it", token), err)
 		if bytes.HasPrefix(saved, []byte(bom)) {
-			form.text, form.cause = bom+form.text, cmp.Or(spelling.Stray(form.text), "a byte order mark")
+			form.text, form.cause = bom+form.text, cmp.Or(spelling.StrayChar(form.text), "a byte order mark")
 		}
 		password, warnings, err := Password(path)
 		check("Password", password, warnings, err)

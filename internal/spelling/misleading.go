@@ -77,11 +77,11 @@ func Reveal(s string) string {
 	return b.String()
 }
 
-// Prose normalizes the whitespace in free text, such as a reason, so that harmless typography isn't reported as
-// misleading. It trims the text, and converts line endings to line feeds and unusual spaces to plain ones.
+// NormalizeWhitespace normalizes the whitespace in free text, such as a reason, so that harmless typography isn't
+// reported as misleading. It trims the text, and converts line endings to line feeds and unusual spaces to plain ones.
 //
 // Use it only for text that is meant for humans, never for a value that software receives.
-func Prose(s string) string {
+func NormalizeWhitespace(s string) string {
 	s = strings.TrimSpace(strings.ReplaceAll(s, "\r\n", "\n"))
 	var b strings.Builder
 	copied := 0

@@ -89,7 +89,7 @@ func TestProseNormalizesWhitespace(t *testing.T) {
 		"کار\u200cها می\u200cشود":                 "کارها می\u200cشود",
 		"1\u202e0 a\u200cb\xff" + tags("x"):       "1\u202e0 a\u200cb\xff" + tags("x"),
 	} {
-		if got := Prose(s); got != want {
+		if got := NormalizeWhitespace(s); got != want {
 			t.Errorf("Prose(%+q) = %+q, want %+q", s, got, want)
 		}
 	}

@@ -1,7 +1,7 @@
 // Package spelling detects invisible characters and Unicode differences that make distinct strings look the same. They
 // typically come from copying and pasting, Windows line endings, and keyboards that enter é as two code points.
 //
-// Start with spelling.go, which normalizes and compares names ([Clean], [Alike]) and describes stray characters for
+// Start with spelling.go, which normalizes and compares names ([Normalize], [Alike]) and describes stray characters for
 // error messages. misleading.go finds characters that could hide or disguise text that a user reads ([Misleading]).
 package spelling
 
@@ -15,34 +15,36 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Clean returns the normalized form of a name: Unicode NFC, without leading or trailing whitespace or invisible
+// Normalize returns the normalized form of a name: Unicode NFC, without leading or trailing whitespace or invisible
 // characters. Invisible characters inside the name are kept, because emoji and Persian need joiners.
 //
 // Use the result only for comparisons and messages. It can't replace the name, because another Pawl instance may use
 // the original.
-func Clean(name string) string { return trimInvisible(norm.NFC.String(name)) }
+func Normalize(name string) string { return trimInvisible(norm.NFC.String(name)) }
 
-// Flaw describes why name differs from Clean(name), such as "a space (U+0020) at its end". It returns "" if name is
-// already normalized.
-func Flaw(name string) string {
+// DescribeNonNormalized describes why name differs from Normalize(name), such as "a space (U+0020) at its end". It
+// returns "" if name is already normalized.
+func DescribeNonNormalized(name string) string {
 	switch {
 	case trimInvisible(name) != name:
 		return describeTrimmed(name, trimInvisible(name))
-	case Clean(name) != name:
+	case Normalize(name) != name:
 		return "characters that aren't in Unicode's form NFC, such as a letter with a separate accent"
 	}
 	return ""
 }
 
-// Stray describes a leading or trailing invisible character or quote in s, which is typically a path or URL. An example
-// is "a carriage return (U+000D) at its end". It returns "" if there is none.
-func Stray(s string) string { return describeTrimmed(s, strings.TrimFunc(trimInvisible(s), isQuote)) }
+// StrayChar describes a leading or trailing invisible character or quote in s, which is typically a path or URL. An
+// example is "a carriage return (U+000D) at its end". It returns "" if there is none.
+func StrayChar(s string) string {
+	return describeTrimmed(s, strings.TrimFunc(trimInvisible(s), isQuote))
+}
 
-// Hint returns text to append to an error about a path or URL if one of its segments has a [Stray] character, or if it
+// Hint returns text to append to an error about a path or URL if one of its segments has a stray character, or if it
 // contains a backslash on a system that uses slashes. Otherwise, it returns "".
 func Hint(path string) string {
 	for part := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' || r == '\\' }) {
-		if stray := Stray(part); stray != "" {
+		if stray := StrayChar(part); stray != "" {
 			return " (the name has " + stray + ")"
 		}
 	}

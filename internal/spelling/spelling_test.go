@@ -22,10 +22,10 @@ func TestCleanNormalizesAndFlawExplains(t *testing.T) {
 		{"cafe\u0301", "caf\u00e9", "NFC"},
 		{" ", "", "a space"},
 	} {
-		if normalized := Clean(c.name); normalized != c.twin || Flaw(normalized) != "" {
+		if normalized := Normalize(c.name); normalized != c.twin || DescribeNonNormalized(normalized) != "" {
 			t.Errorf("Clean(%+q) = %+q, want %+q", c.name, normalized, c.twin)
 		}
-		if flaw := Flaw(c.name); !strings.Contains(flaw, c.flaw) || (flaw == "") != (c.flaw == "") {
+		if flaw := DescribeNonNormalized(c.name); !strings.Contains(flaw, c.flaw) || (flaw == "") != (c.flaw == "") {
 			t.Errorf("Flaw(%+q) = %q, want %q", c.name, flaw, c.flaw)
 		}
 	}
@@ -38,7 +38,7 @@ func TestStrayDescribesLeadingOrTrailingCharacter(t *testing.T) {
 		`"pawl.db"`: "a quote (U+0022) at its end",
 		"“pawl.db":  "a curly quote (U+201C) at its start",
 	} {
-		if got := Stray(s); got != want {
+		if got := StrayChar(s); got != want {
 			t.Errorf("Stray(%q) = %q, want %q", s, got, want)
 		}
 	}

@@ -60,14 +60,14 @@ func (h *Holder) parseCall(c Call) (call parsedCall, err error) {
 	if len(d.Arguments) == 0 || d.Arguments.Kind() == 'n' {
 		d.Arguments = jsontext.Value("{}")
 	}
-	// Validate strictly first, because Members and withoutField are lenient.
+	// Validate strictly first, because Fields and withoutField are lenient.
 	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil {
 		return call, err
 	}
 	call.agent = strings.TrimSpace(c.Client.Name + " " + c.Client.Version)
-	call.again = Read[string](Members(d.Arguments)[againArgument])
+	call.again = Read[string](Fields(d.Arguments)[againArgument])
 	d.Arguments = withoutField(d.Arguments, againArgument)
-	d.Meta, call.droppedMeta = h.splitMeta(Members(c.Params["_meta"]))
+	d.Meta, call.droppedMeta = h.splitMeta(Fields(c.Params["_meta"]))
 	call.action, err = h.actionOf(c.From, d)
 	return call, err
 }

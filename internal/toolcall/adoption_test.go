@@ -17,18 +17,18 @@ import (
 )
 
 // otherProcess returns a world with the same store and options, and its own holder and MCP server. Stop it afterward.
-func (w *world) otherProcess() *world {
-	return &world{T: w.T, gate: w.gate, desk: w.desk, options: w.options, lists: w.lists}
+func (w *fixture) otherProcess() *fixture {
+	return &fixture{T: w.T, gate: w.gate, desk: w.desk, options: w.options, lists: w.lists}
 }
 
 // traceTools makes each tool call take d, and returns a function that lists their starts and ends, such as "<1 1>".
-func traceTools(d time.Duration, worlds ...*world) (trace func() string) {
+func traceTools(d time.Duration, worlds ...*fixture) (trace func() string) {
 	var mu sync.Mutex
 	var events []string
 	record := func(format string, params Object) {
 		mu.Lock()
 		defer mu.Unlock()
-		events = append(events, fmt.Sprintf(format, Members(params["arguments"])["n"]))
+		events = append(events, fmt.Sprintf(format, Fields(params["arguments"])["n"]))
 	}
 	for _, w := range worlds {
 		w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
@@ -47,10 +47,10 @@ func traceTools(d time.Duration, worlds ...*world) (trace func() string) {
 
 func TestProcessesKeepOneOrderAndRunTheirOwnCalls(t *testing.T) { // [T1]
 	for seed := range uint64(30) {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			w.options.Origin = "one"
-			worlds := []*world{w, w.otherProcess(), w.otherProcess()}
+			worlds := []*fixture{w, w.otherProcess(), w.otherProcess()}
 			worlds[2].options.Origin = "another"
 			for _, each := range worlds {
 				each.start()
@@ -58,7 +58,7 @@ func TestProcessesKeepOneOrderAndRunTheirOwnCalls(t *testing.T) { // [T1]
 			}
 			trace := traceTools(time.Duration(random.IntN(15000))*time.Millisecond, worlds...)
 			var ids []string
-			received := map[*world][]string{}
+			received := map[*fixture][]string{}
 			for n := range 4 {
 				receiver, arguments := worlds[random.IntN(len(worlds))], fmt.Sprintf(`{"n":%d}`, n+1)
 				ids = append(ids, receiver.call("waiting", "write", arguments).id)
@@ -79,7 +79,7 @@ func TestProcessesKeepOneOrderAndRunTheirOwnCalls(t *testing.T) { // [T1]
 }
 
 func TestCallWaitsForOneThatNoScanHasSeen(t *testing.T) { // [T1]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		other := w.otherProcess()
 		other.start()
 		defer other.stop()
@@ -101,7 +101,7 @@ func TestIdleProcessAdoptsNothingWhileAToolRuns(t *testing.T) { // [T1]
 		"a later call":    {length: time.Minute, first: 1, want: "<2 2> <1 1>"},
 		"an overdue call": {length: 5 * time.Minute, want: "<1 1> <2 2>"},
 	} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.ForwardCancel = true
 			ids, _ := w.askInOrder(2)
 			idle := w.otherProcess()
@@ -130,7 +130,7 @@ func (b killedWhileOverdue) ReportTask(ctx context.Context, id string, r api.Tas
 
 func TestCallBehindAnInterruptedOneIsNotAdopted(t *testing.T) { // [T5]
 	for _, killed := range []bool{false, true} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.ForwardCancel = true
 			if killed {
 				w.wrap = func(b Backend) Backend { return killedWhileOverdue{b} }
@@ -151,7 +151,7 @@ func TestCallBehindAnInterruptedOneIsNotAdopted(t *testing.T) { // [T5]
 }
 
 func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.ForwardCancel = true
 		w.respondWhenCanceled(nil, context.Canceled)
 		ids, _ := w.askInOrder(2)
@@ -166,7 +166,7 @@ func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
 }
 
 func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.Origin = "one"
 		ids, _ := w.askInOrder(1)
 		w.options.Origin = "another"

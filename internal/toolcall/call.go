@@ -27,9 +27,9 @@ type Call struct {
 	// Session is a comparable value that identifies the client's connection for [Holder.Disconnected]. It can be nil.
 	Session any
 
-	// Asked, if not nil, is called once the approval request has been submitted, or submitting it has failed. The
+	// OnSubmitted, if not nil, is called once the approval request has been submitted, or submitting it has failed. The
 	// call's position in the execution order is then fixed, so the next call can be submitted.
-	Asked func()
+	OnSubmitted func()
 }
 
 // Call finds or creates the approval request for c, and waits up to Options.Wait for its outcome. It returns the tool's
@@ -70,8 +70,8 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 			err = rules.KeepUncertain(err) // [C2]
 		}
 	}
-	if c.Asked != nil {
-		c.Asked()
+	if c.OnSubmitted != nil {
+		c.OnSubmitted()
 	}
 	if err != nil {
 		return h.buildErrorReply(err).encode(c.Params)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestToolGetsTheFieldOrderOfTheFirstCall(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		const first = `{"table":"t","keys":{"tenant":1,"created":-1},"rows":[{"z":1,"a":"A"}]}`
 		const written = `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, ` +
 			`"rows": [{"z": 1, "a": "\u0041"}]}`
@@ -31,14 +31,14 @@ func TestToolGetsTheFieldOrderOfTheFirstCall(t *testing.T) {
 	})
 }
 
-func (w *world) withMeta(meta string) reply {
+func (w *fixture) withMeta(meta string) reply {
 	params := paramsOf("write", writeA)
 	params["_meta"] = []byte(meta)
 	return w.send(w.Context(), Call{Params: params})
 }
 
 func TestListedMetaIsPartOfTheCall(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		plain := w.call("waiting", "write", writeA).id
 		w.options.Meta = []string{"tenant"}
 		w.start()
@@ -62,7 +62,7 @@ func TestListedMetaIsPartOfTheCall(t *testing.T) {
 }
 
 func TestUnlistedMetaGetsAWarning(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		id := w.withMeta(`{"tenant":"secret","progressToken":1,"traceparent":"t",` +
 			`"io.modelcontextprotocol/logLevel":"info"}`).id
 		w.equal("the warning", w.review(id).Why, `Warning: the call has "tenant" in _meta, which the tool won't get.`)
@@ -75,7 +75,7 @@ func TestUnlistedMetaGetsAWarning(t *testing.T) {
 }
 
 func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		large := strings.Repeat("x", 70000)
 		w.respond(text(large), nil)
 		w.approve(w.call("waiting", "write", writeA).id)
@@ -114,10 +114,10 @@ func TestUndeliveredResultsAreBounded(t *testing.T) {
 
 func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 	for want, result := range map[string]jsontext.Value{"succeeded": text("late"), open: toolError("canceled")} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 				<-ctx.Done()
-				return nil, &Late{Wait: func(context.Context) (jsontext.Value, error) {
+				return nil, &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
 					time.Sleep(10 * time.Minute)
 					return result, nil
 				}}
@@ -136,12 +136,12 @@ func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) { // [M3]
 	for want, retryResult := range map[string]jsontext.Value{"late": toolError("busy"), "retried": text("retried")} {
 		for _, delay := range []time.Duration{0, 10 * time.Minute} { // before the retry, and after it
-			inWorld(t, func(w *world) {
+			withFixture(t, func(w *fixture) {
 				w.options.Idempotent = []string{"write"}
 				w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 					w.respond(retryResult, nil)
 					<-ctx.Done()
-					return nil, &Late{Wait: func(context.Context) (jsontext.Value, error) {
+					return nil, &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
 						time.Sleep(delay)
 						return text("late"), nil
 					}}
@@ -158,21 +158,21 @@ func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) {
 }
 
 func TestErrorKeepsItsCodeAndData(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.respond(nil, &Error{Code: 4711, Message: "no account", Data: []byte(`{"field":"account"}`)})
 		w.approve(w.call("waiting", "write", writeA).id)
 		w.pass(time.Minute)
 		r := w.call(open, "write", writeA)
 		w.has(r.text, "4711", `{"field":"account"}`)
 		const want = `{"code":4711,"message":"no account","data":{"field":"account"}}`
-		w.equal("the error", string(Members(r.result["_meta"])["pawl/error"]), want)
+		w.equal("the error", string(Fields(r.result["_meta"])["pawl/error"]), want)
 		w.has(w.call(open, "write", writeA).text, "code 4711: no account")
 	})
 }
 
 func TestClientGetsTheAddressForSigningIn(t *testing.T) {
 	for status, errorMeansFailed := range map[string][]string{open: nil, "failed": {"write"}} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.ErrorMeansFailed = errorMeansFailed
 			signIn := &Error{Code: -32042, Message: "sign in", Data: []byte(`{"url":"https://accounts.example"}`)}
 			w.respond(nil, signIn)
@@ -192,7 +192,7 @@ func TestClientGetsTheAddressForSigningIn(t *testing.T) {
 
 func TestRejectedCallFailsOnlyWithErrorMeansFailed(t *testing.T) {
 	for status, errorMeansFailed := range map[string][]string{open: nil, "failed": {"write"}} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.ErrorMeansFailed = errorMeansFailed
 			w.respond(nil, &Error{Code: CodeInternal, Message: "HTTP status 429", Status: 429})
 			w.has(w.review(w.run(status, "write", writeA).id).Reason, "429")
@@ -213,7 +213,7 @@ func askTwice(_ context.Context, params Object) (jsontext.Value, error) {
 }
 
 func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.behave(askTwice)
 		w.approve(w.call("waiting", "write", writeA).id)
 		w.pass(time.Minute)
@@ -234,7 +234,7 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 }
 
 func TestUnansweredQuestionIsNotALostResponse(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.behave(askTwice)
 		id := w.call("waiting", "write", writeA).id
 		w.approve(id)
@@ -245,7 +245,7 @@ func TestUnansweredQuestionIsNotALostResponse(t *testing.T) {
 }
 
 func TestHeldCallSendsProgress(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.Wait, w.options.Command = 35*time.Second, "`pawl approvals`"
 		params := paramsOf("write", writeA)
 		params["_meta"] = []byte(`{"progressToken":7}`)
@@ -266,7 +266,7 @@ func TestHeldCallSendsProgress(t *testing.T) {
 }
 
 func TestRequestShowsThatItsCallWasCanceled(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		var heard []string
 		w.options.OnWaiting = func(r approvals.Review) { heard = append(heard, r.ID) }
 		id := w.call("waiting", "write", writeA).id
@@ -288,17 +288,17 @@ func TestRequestShowsThatItsCallWasCanceled(t *testing.T) {
 }
 
 func TestAlwaysFreeAndRefusedOverrideTheServer(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.lists = `[{"name": "write"}, {"name": "click", "annotations": {"destructiveHint": true}},
 			{"name": "close", "annotations": {"destructiveHint": true}}]`
 		id := w.call("waiting", "write", writeA).id
 		w.options.Free, w.options.AlwaysFree, w.options.Refused = []string{"*"}, []string{"click"}, []string{"wr*"}
 		w.start()
-		w.lacks(string(w.holder.Listed(must(w.serve(w.Context(), "tools/list", nil)))), "write")
-		w.equal("always free", must(w.holder.Free(w.Context(), w.serve, "click")), true)
-		w.equal("only free", must(w.holder.Free(w.Context(), w.serve, "close")), false)
-		w.equal("refused", w.holder.KnownFree("write"), false)
-		_, err := w.holder.Free(w.Context(), w.serve, "write")
+		w.lacks(string(w.holder.RewriteToolList(must(w.serve(w.Context(), "tools/list", nil)))), "write")
+		w.equal("always free", must(w.holder.LookUpExempt(w.Context(), w.serve, "click")), true)
+		w.equal("only free", must(w.holder.LookUpExempt(w.Context(), w.serve, "close")), false)
+		w.equal("refused", w.holder.IsKnownExempt("write"), false)
+		_, err := w.holder.LookUpExempt(w.Context(), w.serve, "write")
 		w.has(fmt.Sprint(err), "doesn't allow")
 		w.approve(id)
 		w.pass(time.Minute)
@@ -324,7 +324,7 @@ func TestNewRejectsInvalidOptions(t *testing.T) {
 }
 
 func TestCloseDoesntWaitForAnAnswer(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.behave(askTwice)
 		id := w.call("waiting", "write", writeA).id
 		w.approve(id)

@@ -123,7 +123,7 @@ func (h *Holder) trackLateCall() (context.Context, context.CancelFunc) {
 
 // awaitLateResponse saves a success that arrives after the call was canceled, which avoids manual reconciliation [M3].
 // It ignores a late error, which proves nothing about an interrupted tool.
-func (h *Holder) awaitLateResponse(j *job, t api.Task, late *Late) {
+func (h *Holder) awaitLateResponse(j *job, t api.Task, late *StillRunningError) {
 	ctx, cancel := h.trackLateCall()
 	defer cancel()
 	result, err := late.Wait(ctx)

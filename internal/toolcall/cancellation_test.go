@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-func (w *world) respondWhenCanceled(result jsontext.Value, err error) {
+func (w *fixture) respondWhenCanceled(result jsontext.Value, err error) {
 	w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 		<-ctx.Done()
 		return result, err
@@ -16,7 +16,7 @@ func (w *world) respondWhenCanceled(result jsontext.Value, err error) {
 }
 
 // callAndCancel makes a call, and cancels it while it is held.
-func (w *world) callAndCancel(tool, arguments string) (id string) {
+func (w *fixture) callAndCancel(tool, arguments string) (id string) {
 	ctx, cancel := context.WithCancel(w.Context())
 	time.AfterFunc(w.options.Wait/2, cancel)
 	return w.send(ctx, Call{Params: paramsOf(tool, arguments)}).id
@@ -24,7 +24,7 @@ func (w *world) callAndCancel(tool, arguments string) (id string) {
 
 func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 	late := func(result jsontext.Value) error {
-		return &Late{Wait: func(context.Context) (jsontext.Value, error) { return result, nil }}
+		return &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) { return result, nil }}
 	}
 	for name, c := range map[string]struct {
 		result jsontext.Value
@@ -40,7 +40,7 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 		"a late success": {err: late(text("done")), want: "succeeded"},
 	} {
 		for _, after := range []time.Duration{0, 3 * time.Minute} { // before and after the timeout
-			inWorld(t, func(w *world) {
+			withFixture(t, func(w *fixture) {
 				w.options.ForwardCancel = true
 				w.options.Idempotent = []string{"*"}
 				w.options.ErrorMeansFailed = []string{"*"}
@@ -66,7 +66,7 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 }
 
 func TestOnlyTheLastWaitingCallCancelsTheTool(t *testing.T) { // [T4]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.ForwardCancel = true
 		w.options.Wait = time.Minute
 		w.respondWhenCanceled(nil, context.Canceled)
@@ -83,7 +83,7 @@ func TestOnlyTheLastWaitingCallCancelsTheTool(t *testing.T) { // [T4]
 }
 
 func TestCancellationIsNotForwardedByDefault(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.respondWhenCanceled(nil, context.Canceled)
 		id := w.callAndCancel("credit", `{"amount":1}`)
 		w.pass(time.Minute)
@@ -94,7 +94,7 @@ func TestCancellationIsNotForwardedByDefault(t *testing.T) {
 }
 
 func TestCancellationBeforeTheStartStopsNothing(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.ForwardCancel = true
 		w.approve(w.callAndCancel("write", `{"n":1}`))
 		w.call("succeeded", "write", `{"n":1}`)
@@ -103,7 +103,7 @@ func TestCancellationBeforeTheStartStopsNothing(t *testing.T) {
 
 func TestOverdueToolReportsItsOutcome(t *testing.T) { // [T4]
 	for want, result := range map[string]jsontext.Value{"succeeded": text("late"), "failed": toolError("late")} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.ForwardCancel = true
 			w.options.ErrorMeansFailed = []string{"*"}
 			w.options.Wait = 3 * time.Minute
@@ -120,7 +120,7 @@ func TestOverdueToolReportsItsOutcome(t *testing.T) { // [T4]
 }
 
 func TestSilentCanceledCallsLeaveRoomForALateSuccess(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.start()
 		oldest, _ := w.holder.trackLateCall()
 		newest := oldest
@@ -133,7 +133,7 @@ func TestSilentCanceledCallsLeaveRoomForALateSuccess(t *testing.T) {
 }
 
 func TestApproverSeesTheAgentAndItsExit(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.Directory = "/srv/\xff"
 		call := Call{Params: paramsOf("write", `{"n":1}`), Client: Client{Name: "host\x00", Version: "1"}, Session: 1}
 		id := w.send(w.Context(), call).id

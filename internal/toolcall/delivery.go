@@ -26,7 +26,7 @@ func (r toolResponse) size() int {
 }
 
 func (r toolResponse) succeeded() bool {
-	members := Members(r.result)
+	members := Fields(r.result)
 	return isResult(members) && !Read[bool](members["isError"])
 }
 

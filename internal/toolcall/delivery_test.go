@@ -14,7 +14,7 @@ import (
 )
 
 // runSlowCredit makes a call that is told to call again, and lets the tool finish.
-func (w *world) runSlowCredit() reply {
+func (w *fixture) runSlowCredit() reply {
 	w.behave(func(context.Context, Object) (jsontext.Value, error) {
 		time.Sleep(3 * time.Second)
 		return text("done"), nil
@@ -28,7 +28,7 @@ func (w *world) runSlowCredit() reply {
 
 func TestUndeliveredOutcomeOutlastsRepeatWithin(t *testing.T) { // [T3]
 	for _, restart := range []bool{false, true} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			first := w.runSlowCredit()
 			for _, delay := range []time.Duration{2 * time.Hour, time.Minute} { // the period starts with the delivery
 				if restart {
@@ -50,7 +50,7 @@ func TestUndeliveredOutcomeOutlastsRepeatWithin(t *testing.T) { // [T3]
 }
 
 func TestUndeliveredOutcomeOutlastsAnotherSuccess(t *testing.T) { // [T3]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		first := w.runSlowCredit()
 		w.start()
 		w.call("succeeded", "credit", `{"amount":"11"}`)
@@ -69,7 +69,7 @@ func (b withoutDeliveries) Annotate(ctx context.Context, ask api.Ask, a api.Anno
 }
 
 func TestRepeatWithinOnAServerThatStoresNoDelivery(t *testing.T) { // [T3]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.wrap = func(b Backend) Backend { return withoutDeliveries{b} }
 		first := w.runSlowCredit()
 		w.start()
@@ -83,7 +83,7 @@ func TestRepeatWithinOnAServerThatStoresNoDelivery(t *testing.T) { // [T3]
 }
 
 func TestResolvedSuccessIsStillUndelivered(t *testing.T) { // [T3]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.respond(nil, errors.New("the connection was lost"))
 		first := w.call(open, "credit", smallCredit)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
@@ -95,7 +95,7 @@ func TestResolvedSuccessIsStillUndelivered(t *testing.T) { // [T3]
 }
 
 func TestDeliveredErrorSurvivesARestart(t *testing.T) { // [T2] [T3]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		first := w.failCredit()
 		w.pass(time.Minute)
 		w.call("succeeded", "credit", `{"amount":"11"}`)
@@ -105,7 +105,7 @@ func TestDeliveredErrorSurvivesARestart(t *testing.T) { // [T2] [T3]
 }
 
 func TestDeliveredErrorDoesNotCountForALaterSuccess(t *testing.T) { // [T3]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		first := w.failCredit()
 		w.pass(time.Minute)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
@@ -117,7 +117,7 @@ func TestDeliveredErrorDoesNotCountForALaterSuccess(t *testing.T) { // [T3]
 }
 
 // failCredit makes a call that the tool responds to with an error.
-func (w *world) failCredit() reply {
+func (w *fixture) failCredit() reply {
 	w.respond(jsontext.Value(`{"content": [{"type": "text", "text": "no such account"}], "isError": true}`), nil)
 	defer w.behave(nil)
 	return w.call(open, "credit", smallCredit)

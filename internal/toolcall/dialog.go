@@ -33,7 +33,7 @@ type dialogKey struct{}
 // the tool call. A Server must call it for the questions that it relays itself, as before MCP 2026-07-28.
 func RecordAnswer(ctx context.Context, response jsontext.Value) {
 	d, isHeld := ctx.Value(dialogKey{}).(*dialog)
-	action := Read[string](Members(response)["action"])
+	action := Read[string](Fields(response)["action"])
 	if isHeld && (action == "decline" || action == "cancel") {
 		d.declined.Store(true)
 	}

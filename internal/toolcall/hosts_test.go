@@ -47,7 +47,7 @@ func TestOnlyAHostsOwnMetaRaisesNoWarning(t *testing.T) {
 		`{"sessionId":"1","threadId":"1"}`:                     {"sessionId", "threadId"},
 		`{"openai/subject":"1","vscode.account":"1"}`:          {"openai/subject", "vscode.account"},
 	} {
-		listed, dropped := new(Holder).splitMeta(Members([]byte(meta)))
+		listed, dropped := new(Holder).splitMeta(Fields([]byte(meta)))
 		if len(listed) > 0 || !slices.Equal(dropped, want) {
 			t.Errorf("%s: passed on %v, and warned of %v; want a warning of %v", meta, listed, dropped, want)
 		}

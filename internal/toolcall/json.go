@@ -30,8 +30,8 @@ func Read[T any](v []byte) (t T) {
 	return t
 }
 
-// Members returns the fields of the JSON object v. For any other value, it returns an empty Object, never nil.
-func Members(v []byte) Object {
+// Fields returns the fields of the JSON object v. For any other value, it returns an empty Object, never nil.
+func Fields(v []byte) Object {
 	if o := Read[Object](v); o != nil {
 		return o
 	}

@@ -46,12 +46,12 @@ func (a clientAttempt) buildMeta(t api.Task, approved Object) jsontext.Value {
 	maps.Copy(meta, approved)
 	meta[MetaOperation] = JSON(t.Operation.ID)
 	meta["pawl/caller"] = JSON(t.Task.Caller)
-	for name, value := range Members(a.params["_meta"]) {
+	for name, value := range Fields(a.params["_meta"]) {
 		switch name {
 		case MetaVersion, MetaProtocol + "clientInfo", MetaProtocol + "logLevel", "traceparent", "tracestate":
 			meta[name] = value
 		case MetaCapabilities:
-			meta[name] = WithoutTasks(Members(value))
+			meta[name] = WithoutTasks(Fields(value))
 		case "progressToken":
 			if a.isWaiting() {
 				meta[name] = value

@@ -49,7 +49,7 @@ type modelCall struct {
 
 // A process is a proxy with its own session.
 type process struct {
-	*world
+	*fixture
 	lifetime  context.Context // ends when the process is killed
 	kill      context.CancelFunc
 	active    bool // it has received a call
@@ -72,7 +72,7 @@ func (b killableBackend) ReportTask(ctx context.Context, id string, r api.TaskRe
 
 // A history is one run of the model. Its test holds mu, except while it advances the clock.
 type history struct {
-	*world
+	*fixture
 	random     *rand.Rand
 	goroutines sync.WaitGroup
 
@@ -84,13 +84,13 @@ type history struct {
 func TestHistoriesFollowTheStartRules(t *testing.T) { // [T1, T2, T3, T4, T5, T6, Q9]
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			inWorld(t, func(w *world) { runHistory(w, seed) })
+			withFixture(t, func(w *fixture) { runHistory(w, seed) })
 		})
 	}
 }
 
-func runHistory(w *world, seed uint64) {
-	h := &history{world: w, random: rand.New(rand.NewPCG(seed, 0))}
+func runHistory(w *fixture, seed uint64) {
+	h := &history{fixture: w, random: rand.New(rand.NewPCG(seed, 0))}
 	w.options.ForwardCancel = seed%4 != 0
 	w.options.Timeout = modelTimeout
 	w.options.Wait = 4 * time.Second
@@ -182,7 +182,7 @@ func (h *history) approveCall(c *modelCall) {
 }
 
 func (h *history) startProcess() *process {
-	p := &process{world: h.otherProcess(), waiting: map[*context.CancelFunc]*modelCall{}}
+	p := &process{fixture: h.otherProcess(), waiting: map[*context.CancelFunc]*modelCall{}}
 	p.lifetime, p.kill = context.WithCancel(h.Context())
 	p.wrap = func(b Backend) Backend { return killableBackend{Backend: b, lifetime: p.lifetime} }
 	p.behave(func(ctx context.Context, params Object) (jsontext.Value, error) { return h.runTool(ctx, p, params) })
@@ -265,7 +265,7 @@ func (h *history) cancelCall(p *process, c *modelCall, cancel *context.CancelFun
 func (h *history) runTool(ctx context.Context, p *process, params Object) (jsontext.Value, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	c := h.actions[Read[int](Members(params["arguments"])["n"])]
+	c := h.actions[Read[int](Fields(params["arguments"])["n"])]
 	h.record("%d runs in %p for %v, with the response %s", c.n, p, c.duration, c.response)
 	if params["inputResponses"] == nil {
 		h.checkStart(p, c)

@@ -18,7 +18,7 @@ import (
 )
 
 // askInOrder makes calls that require approval, and returns their IDs and arguments.
-func (w *world) askInOrder(n int) (ids, arguments []string) {
+func (w *fixture) askInOrder(n int) (ids, arguments []string) {
 	for i := range n {
 		arguments = append(arguments, fmt.Sprintf(`{"n":%d}`, i+1))
 		ids = append(ids, w.call("waiting", "write", arguments[i]).id)
@@ -28,7 +28,7 @@ func (w *world) askInOrder(n int) (ids, arguments []string) {
 
 // runsInOrder reports whether eight calls run one at a time and in request order if they are approved in that order,
 // with or without a restart.
-func runsInOrder(w *world, seed uint64) bool {
+func runsInOrder(w *fixture, seed uint64) bool {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var running, overlapped atomic.Int32
 	length := time.Duration(random.IntN(2000)) * time.Millisecond
@@ -56,7 +56,7 @@ func runsInOrder(w *world, seed uint64) bool {
 
 func TestCallsRunInRequestOrder(t *testing.T) { // [T1]
 	for seed := range uint64(40) {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			if !runsInOrder(w, seed) {
 				w.Errorf("with the seed %d, the calls ran as %s", seed, w.ran())
 			}
@@ -76,7 +76,7 @@ func (b backendWithDistinctCallers) Review(ctx context.Context, id string, c *ap
 func TestWrongOrderIsDetected(t *testing.T) {
 	noticed := false
 	for seed := range uint64(5) {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.wrap = func(b Backend) Backend { return backendWithDistinctCallers{b} }
 			noticed = noticed || !runsInOrder(w, seed)
 		})
@@ -87,7 +87,7 @@ func TestWrongOrderIsDetected(t *testing.T) {
 }
 
 func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
 		w.stop()
 		w.approve(ids[2], ids[0], ids[1])
@@ -99,18 +99,18 @@ func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
 
 func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 	question := jsontext.Value(`{"resultType":"input_required","inputRequests":{"q":{}}}`)
-	for name, first := range map[string]func(w *world, id string){
-		"it waits":    func(*world, string) {},
-		"it's denied": func(w *world, id string) { w.answer(id, false) },
-		"its response was lost": func(w *world, id string) {
+	for name, first := range map[string]func(w *fixture, id string){
+		"it waits":    func(*fixture, string) {},
+		"it's denied": func(w *fixture, id string) { w.answer(id, false) },
+		"its response was lost": func(w *fixture, id string) {
 			w.respond(nil, errors.New("the connection broke"))
 			w.approve(id)
 		},
-		"its tool waits for the client": func(w *world, id string) {
+		"its tool waits for the client": func(w *fixture, id string) {
 			w.respond(question, nil)
 			w.approve(id)
 		},
-		"its tool is gone": func(w *world, id string) {
+		"its tool is gone": func(w *fixture, id string) {
 			w.mu.Lock()
 			w.lists = `[{"name": "credit"}]`
 			w.mu.Unlock()
@@ -118,7 +118,7 @@ func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			withFixture(t, func(w *fixture) {
 				id := w.call("waiting", "write", `{"n":1}`).id
 				first(w, id)
 				w.pass(5 * time.Second)
@@ -133,7 +133,7 @@ func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 }
 
 func TestUnsentCallKeepsItsQueuePosition(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.behave(func(context.Context, Object) (jsontext.Value, error) {
 			w.behave(nil)
 			return nil, ErrNotSent
@@ -146,7 +146,7 @@ func TestUnsentCallKeepsItsQueuePosition(t *testing.T) {
 }
 
 func TestCallersDontWaitForEachOther(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.behave(func(context.Context, Object) (jsontext.Value, error) {
 			w.behave(nil)
 			time.Sleep(time.Minute)
@@ -154,7 +154,7 @@ func TestCallersDontWaitForEachOther(t *testing.T) {
 		})
 		w.call("admitted", "credit", `{"amount":1}`)
 		w.call("approved", "credit", `{"amount":2}`)
-		alice := api.By(pawl.Caller{Principal: "alice"})
+		alice := api.FromCaller(pawl.Caller{Principal: "alice"})
 		w.equal("another caller's call",
 			w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", `{"amount":3}`)}).status, "succeeded")
 	})

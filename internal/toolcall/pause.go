@@ -118,7 +118,7 @@ func describeState(r approvals.Review) string {
 	case isOverdue(r):
 		return "has exceeded its timeout, and may still be running or waiting for the user's answer"
 	case statusOf(r) == 0 || statusOf(r) == driver.Failed:
-		return rules.InWords(r.Status, false)
+		return rules.StatusPhrase(r.Status, false)
 	case r.Reason == canceledReason:
 		return "was canceled while it ran"
 	case rules.IsToolAnswer(r.Reason):

@@ -14,14 +14,14 @@ import (
 )
 
 // runDespite asserts that a call is paused behind the request blocker, and that repeating it starts it.
-func (w *world) runDespite(blocker, tool, arguments string) {
+func (w *fixture) runDespite(blocker, tool, arguments string) {
 	w.Helper()
 	w.has(w.call("approved", tool, arguments).text, "wasn't started", blocker)
 	w.call("succeeded", tool, arguments)
 }
 
 // failFirstOf approves the requests, and lets the first one's tool return an error.
-func (w *world) failFirstOf(ids ...string) {
+func (w *fixture) failFirstOf(ids ...string) {
 	w.respond(toolError("the disk is full"), nil)
 	w.approve(ids...)
 	w.pass(10 * time.Second)
@@ -31,7 +31,7 @@ func (w *world) failFirstOf(ids ...string) {
 var acknowledgmentPattern = regexp.MustCompile(`skip-[^"]+`)
 
 func TestEachPausedCallNeedsItsOwnReply(t *testing.T) { // [T5]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
 		w.failFirstOf(ids...)
 		// A host sends these three retries before the model has read any reply.
@@ -46,7 +46,7 @@ func TestEachPausedCallNeedsItsOwnReply(t *testing.T) { // [T5]
 }
 
 func TestAgentWithAProcessForEachCallCanAcknowledge(t *testing.T) { // [T5]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(2)
 		w.failFirstOf(ids...)
 		w.start()
@@ -60,7 +60,7 @@ func TestAgentWithAProcessForEachCallCanAcknowledge(t *testing.T) { // [T5]
 }
 
 func TestPausedCallStartsOnceItsBlockerIsResolvedAsASuccess(t *testing.T) { // [T5]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, _ := w.askInOrder(2)
 		w.failFirstOf(ids...)
 		success := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the copy is complete"}
@@ -72,7 +72,7 @@ func TestPausedCallStartsOnceItsBlockerIsResolvedAsASuccess(t *testing.T) { // [
 
 func TestCallBehindAWithdrawnApprovalIsPaused(t *testing.T) { // [T5]
 	for _, approved := range []bool{true, false} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			ids, arguments := w.askInOrder(2)
 			agent := w.holder.backend.(localBackend)
 			w.stop()
@@ -90,7 +90,7 @@ func TestCallBehindAWithdrawnApprovalIsPaused(t *testing.T) { // [T5]
 }
 
 func TestBlockerIsFoundBeyondTheNewestRequests(t *testing.T) { // [T5]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, _ := w.askInOrder(1)
 		for n := range 2 * queuePageSize {
 			w.call("succeeded", "credit", fmt.Sprintf(`{"amount":1,"n":%d}`, n))
@@ -115,7 +115,7 @@ func (b listCounter) Reviews(ctx context.Context, f approvals.Filter, c *api.Cal
 }
 
 func TestPausedCallDoesNotRereadItsQueue(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		var lists atomic.Int32
 		w.wrap = func(b Backend) Backend { return listCounter{Backend: b, count: &lists} }
 		ids, _ := w.askInOrder(3)
@@ -127,7 +127,7 @@ func TestPausedCallDoesNotRereadItsQueue(t *testing.T) {
 }
 
 func TestUserLearnsWhatBlocksACall(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, _ := w.askInOrder(2)
 		explain := func() string {
 			return ExplainDelay(w.Context(), w.bob().Reviews, nil, w.review(ids[1]))
@@ -144,7 +144,7 @@ func TestUserLearnsWhatBlocksACall(t *testing.T) {
 }
 
 func TestReplyThatCrossesACancellationAcknowledgesNothing(t *testing.T) { // [T5]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.ForwardCancel = true
 		w.options.Wait = time.Minute
 		w.respondWhenCanceled(nil, context.Canceled)
@@ -162,7 +162,7 @@ func TestReplyThatCrossesACancellationAcknowledgesNothing(t *testing.T) { // [T5
 }
 
 func TestSkippedCallStaysSkippedAfterCallsToAnotherServer(t *testing.T) { // [T6]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, _ := w.askInOrder(2)
 		w.failFirstOf(ids...)
 		w.runDespite(ids[1], "credit", `{"amount":1}`)

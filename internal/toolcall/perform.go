@@ -48,9 +48,9 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 	var res callResult
 	owner := h.newOwner(task)
 	ended, err := owner.Run(context.WithoutCancel(h.lifetime), worker.Action{
-		Timeout: h.options.Timeout,
-		Promise: matchesAny(j.tool, h.options.Idempotent...),
-		Doubt:   lostResponse,
+		Timeout:          h.options.Timeout,
+		Idempotent:       matchesAny(j.tool, h.options.Idempotent...),
+		EscalationReason: lostResponse,
 		Ready: func() (err error) {
 			described, err = probe(j)
 			return err
@@ -69,7 +69,7 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 		defer context.AfterFunc(h.lifetime, endCall)()
 		res = h.awaitOverdue(j, task, overdue)
 	}
-	if late, ok := errors.AsType[*Late](res.err); ok {
+	if late, ok := errors.AsType[*StillRunningError](res.err); ok {
 		h.goroutines.Go(func() { h.awaitLateResponse(j, task, late) })
 	}
 	return err
@@ -88,7 +88,7 @@ func (h *Holder) newOwner(t api.Task) *worker.Owner {
 	return &worker.Owner{
 		Backend: h.backend,
 		Task:    t,
-		Repeat: func(api.Outcome, error) bool {
+		WaitForRetry: func(api.Outcome, error) bool {
 			return wait.Sleep(h.lifetime, errorRetryDelay)
 		},
 	}
@@ -99,7 +99,7 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 	if errors.Is(res.err, ErrNotSent) && !res.continued {
 		return
 	}
-	if j.dialog.declined.Load() && isResult(Members(res.result)) {
+	if j.dialog.declined.Load() && isResult(Fields(res.result)) {
 		res.result = withField(res.result, "isError", JSON(true))
 	}
 	rpcErr, _ := errors.AsType[*Error](res.err)
@@ -124,7 +124,7 @@ func (h *Holder) outcomeOf(j *job, task api.Task, res callResult) api.Outcome {
 // error, so an error counts as a failure only if the tool is in ErrorMeansFailed. calledBefore means that an earlier
 // attempt may have reached the tool, which rules out a definite failure.
 func (h *Holder) classifyResult(j *job, calledBefore bool, res callResult) api.Outcome {
-	members := Members(res.result)
+	members := Fields(res.result)
 	rpcErr, isRPCError := errors.AsType[*Error](res.err)
 	failure := api.NeedsReconciliation
 	if matchesAny(j.tool, h.options.ErrorMeansFailed...) && !calledBefore { // [M3]
@@ -198,15 +198,15 @@ func (h *Holder) callTool(ctx context.Context, j *job, task api.Task, described 
 		params["task"] = JSON(Object{})
 	}
 	res.result, res.err = server(ctx, "tools/call", params)
-	if id := Members(Members(res.result)["task"])["taskId"]; id != nil && described.needsTask {
+	if id := Fields(Fields(res.result)["task"])["taskId"]; id != nil && described.needsTask {
 		res = callResult{continued: true, task: true}
 		res.result, res.err = server(ctx, "tasks/result", Object{"taskId": id})
 		if res.err != nil && j.isCanceled() {
 			h.cancelTask(server, id)
 		}
 	}
-	for res.err == nil && asksForInput(Members(res.result)) {
-		question := Members(res.result)
+	for res.err == nil && asksForInput(Fields(res.result)) {
+		question := Fields(res.result)
 		res = callResult{continued: true}
 		if res.err = h.relayQuestion(ctx, j, question, params); res.err != nil {
 			break
@@ -240,7 +240,7 @@ func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Obj
 	if !h.resumeTurn(ctx, j) {
 		return errNoAnswer
 	}
-	for _, response := range Members(answer["inputResponses"]) {
+	for _, response := range Fields(answer["inputResponses"]) {
 		RecordAnswer(ctx, response)
 	}
 	params["inputResponses"] = answer["inputResponses"]

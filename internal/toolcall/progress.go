@@ -28,7 +28,7 @@ type Progress struct {
 // NewProgress returns a Progress for the call with these params, or nil if the call has no progress token. send
 // receives the params of each notifications/progress message.
 func NewProgress(call Object, send func(params Object)) *Progress {
-	token := Members(call["_meta"])["progressToken"]
+	token := Fields(call["_meta"])["progressToken"]
 	if token.Kind() != '"' && token.Kind() != '0' {
 		return nil
 	}

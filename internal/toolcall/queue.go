@@ -138,7 +138,7 @@ func wasApproved(r approvals.Review) bool {
 // approvedAt returns when an approved request got its last approval, or was auto-approved.
 func approvedAt(r approvals.Review) time.Time {
 	for _, e := range slices.Backward(r.SinceAsked()) {
-		if e.Outcome == rules.EntryYes {
+		if e.Outcome == rules.EntryApproval {
 			return e.At
 		}
 	}

@@ -78,7 +78,7 @@ type replyInput struct {
 
 func (h *Holder) buildReply(input replyInput) agentReply {
 	a := agentReply{request: input.request, rpcError: input.rpcError}
-	if members := Members(input.result); isResult(members) {
+	if members := Fields(input.result); isResult(members) {
 		a.result = members
 	}
 	switch status := statusOf(input.request); {
@@ -107,7 +107,7 @@ func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 	r := input.request
 	a := agentReply{request: r, result: decodeStoredResult(r.Result)}
 	if input.succeeded() {
-		a.result = Members(input.result)
+		a.result = Fields(input.result)
 	}
 	// If this process got an error or no response, an operator has recorded the success, so it counts as a replay.
 	first := input.succeeded() || input.ranHere && input.evicted
@@ -232,7 +232,7 @@ func (h *Holder) directionsForUser(verb, page string, r approvals.Review) string
 // decodeStoredResult converts an operation's stored result to a tool result. The store may instead contain an
 // operator's text, or the size and hash of an oversized result. Either becomes a text block.
 func decodeStoredResult(result string) Object {
-	members := Members([]byte(result))
+	members := Fields([]byte(result))
 	if isResult(members) {
 		return members
 	}
@@ -280,11 +280,11 @@ func (a agentReply) encode(params Object) (jsontext.Value, error) {
 	if statusOf(r) != driver.Succeeded {
 		result["isError"] = JSON(true)
 	}
-	if Members(params["_meta"])[MetaVersion] != nil {
+	if Fields(params["_meta"])[MetaVersion] != nil {
 		result["resultType"] = JSON("complete")
 	}
 	if r.ID != "" {
-		meta := Members(result["_meta"])
+		meta := Fields(result["_meta"])
 		delete(meta, MetaProtocol+"related-task") // the client didn't start a task
 		meta[MetaOperation] = JSON(r.OperationID)
 		meta["pawl/requestId"] = JSON(r.ID)

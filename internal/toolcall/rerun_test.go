@@ -32,7 +32,7 @@ func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 	} {
 		for earlierEnds, rights := range map[string][]string{open: nil, "failed": {access.Operate}} {
 			t.Run(name+", "+earlierEnds, func(t *testing.T) {
-				inWorld(t, func(w *world) {
+				withFixture(t, func(w *fixture) {
 					w.respond(c.result, c.err)
 					first := w.run(open, "write", writeA)
 					w.has(first.text, "no such folder", "may have happened", `"pawl_again": "`+first.id)
@@ -56,17 +56,17 @@ func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 
 func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 	lost := func(context.Context, Object) (jsontext.Value, error) { return nil, errors.New("the connection broke") }
-	for name, prepare := range map[string]func(*world){
-		"lost":         func(w *world) { w.behave(lost) },
-		"not a result": func(w *world) { w.respond([]byte(`{}`), nil) },
-		"lost, and then an error": func(w *world) {
+	for name, prepare := range map[string]func(*fixture){
+		"lost":         func(w *fixture) { w.behave(lost) },
+		"not a result": func(w *fixture) { w.respond([]byte(`{}`), nil) },
+		"lost, and then an error": func(w *fixture) {
 			w.options.Idempotent = []string{"write"}
 			w.behave(func(ctx context.Context, params Object) (jsontext.Value, error) {
 				w.respond(toolError("it exists"), nil)
 				return lost(ctx, params)
 			})
 		},
-		"a task whose result is refused": func(w *world) {
+		"a task whose result is refused": func(w *fixture) {
 			w.lists = `[{"name": "write", "execution": {"taskSupport": "required"}}, {"name": "credit"}]`
 			w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
 				if params["taskId"] != nil {
@@ -77,7 +77,7 @@ func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			withFixture(t, func(w *fixture) {
 				prepare(w)
 				id := w.call("waiting", "write", writeA).id
 				w.approve(id)
@@ -95,13 +95,13 @@ func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 
 // A requester can name any request in After, so an approval must resolve only an identical call that has ended.
 func TestApprovalResolvesNoOtherCall(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.respond(toolError("no"), nil)
 		other := w.run(open, "write", writeB).id
 		w.respond(nil, errors.New("the connection broke"))
 		lost := w.run(open, "write", writeA).id
 		intent := api.Intent{Kind: "mcp.call", Details: []byte(w.review(lost).Details)}
-		alice := api.By(pawl.Caller{Principal: "alice"})
+		alice := api.FromCaller(pawl.Caller{Principal: "alice"})
 		for id, ask := range map[string]api.Ask{
 			"another intent":  {After: other, Intent: intent},
 			"a lost response": {After: lost, Intent: intent},
@@ -119,10 +119,10 @@ func TestApprovalResolvesNoOtherCall(t *testing.T) {
 }
 
 func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		first := w.run("succeeded", "write", writeA)
 		w.answer(w.call("waiting", "write", `{"content":"denied"}`).id, false)
-		alice := api.By(pawl.Caller{Principal: "alice"})
+		alice := api.FromCaller(pawl.Caller{Principal: "alice"})
 		w.send(w.Context(), Call{From: alice, Params: paramsOf("credit", smallCredit)})
 		w.equal("without a success of this caller", w.call("succeeded", "write", writeA).repeat, true)
 
@@ -137,7 +137,7 @@ func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
 
 // Pawl instructed the agent to call again for each result, and stated that the tool wouldn't run twice.
 func TestFetchingAResultCreatesNoRequest(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
 		w.approve(ids...)
 		w.pass(time.Minute)
@@ -152,7 +152,7 @@ func TestFetchingAResultCreatesNoRequest(t *testing.T) {
 
 // rerunsRequireApproval reports whether reruns of an auto-approved call require human approval: after a tool error,
 // after that rerun is denied, and after an expiry.
-func rerunsRequireApproval(w *world) bool {
+func rerunsRequireApproval(w *fixture) bool {
 	w.respond(toolError("locked"), nil)
 	id := w.call(open, "credit", smallCredit).id
 	w.behave(nil)
@@ -174,7 +174,7 @@ func rerunsRequireApproval(w *world) bool {
 }
 
 func TestRerunAfterAnErrorIsNeverAutoApproved(t *testing.T) { // [T2]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.equal("a person is needed", rerunsRequireApproval(w), true)
 		last := w.call("waiting", "credit", smallCredit)
 		w.has(last.id, rerunSuffix)
@@ -183,7 +183,7 @@ func TestRerunAfterAnErrorIsNeverAutoApproved(t *testing.T) { // [T2]
 		w.call("succeeded", "credit", smallCredit)
 		w.call("succeeded", "credit", again(last.id, smallCredit)) // as after each success
 	})
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.call("succeeded", "credit", smallCredit)
 		w.call("succeeded", "credit", `{"amount":6}`)
 		w.call("waiting", "credit", smallCredit)
@@ -199,14 +199,14 @@ func (b backendIgnoringAfter) Ask(ctx context.Context, ask api.Ask) (api.Waiting
 }
 
 func TestAutoApprovedRerunIsDetected(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.wrap = func(b Backend) Backend { return backendIgnoringAfter{b} }
 		w.equal("a person is needed", rerunsRequireApproval(w), false)
 	})
 }
 
 func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.setRules()
 		w.respond(toolError("locked"), nil)
 		id := w.call(open, "credit", smallCredit).id
@@ -222,7 +222,7 @@ func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
 }
 
 func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.options.Name, w.options.Origin = "server.py-11111111", "Asked in a."
 		w.respond(nil, errors.New("the connection broke"))
 		first := w.run(open, "write", writeA)
@@ -247,7 +247,7 @@ func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
 }
 
 func TestWarningsAlwaysFit(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		tool := strings.Repeat("t", 60)
 		w.lists = `[{"name": "` + tool + `"}]`
 		w.options.Origin = "Asked through pawl mcp in " + strings.Repeat("\U0001F600", 150) + " (environment 0a1b2c3d)."
@@ -259,7 +259,7 @@ func TestWarningsAlwaysFit(t *testing.T) {
 }
 
 func TestFetchingResultsAfterARestartCreatesNoRequest(t *testing.T) {
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
 		w.behave(func(context.Context, Object) (jsontext.Value, error) {
 			time.Sleep(time.Second)

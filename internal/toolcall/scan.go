@@ -278,7 +278,7 @@ func (h *Holder) adoptRequest(r approvals.Review) {
 	ours.Server = h.options.Name
 	ours.Meta, _ = h.splitMeta(d.Meta)
 	name, number := splitRequestID(r.ID)
-	named := api.By(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
+	named := api.FromCaller(pawl.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider})
 	// The action's name covers the caller only if the call named one, so try both forms.
 	for _, from := range []api.From{{}, named} {
 		theirs, err := h.actionOf(from, d)

@@ -13,7 +13,7 @@ import (
 )
 
 // addFinishedCalls adds more withdrawn requests than the first scan reads.
-func (w *world) addFinishedCalls() {
+func (w *fixture) addFinishedCalls() {
 	other := w.bob("execute")
 	intent := api.Intent{Kind: "mcp.credit", Details: []byte(`{"arguments":{"amount":1}}`)}
 	for i := range scanLookback + 1 {
@@ -44,7 +44,7 @@ func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
 	} {
 		for status, toolErr := range map[string]error{"needs_reconciliation": io.ErrUnexpectedEOF, "succeeded": nil} {
 			t.Run(server+"/"+status, func(t *testing.T) {
-				inWorld(t, func(w *world) {
+				withFixture(t, func(w *fixture) {
 					const arguments, day = `{"n":1}`, 24 * time.Hour
 					w.run("succeeded", "write", arguments)
 					w.stop()
@@ -71,7 +71,7 @@ func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
 }
 
 func TestOldApprovedCallIsAdopted(t *testing.T) { // [T6]
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		id := w.call("waiting", "write", `{"n":1}`).id
 		w.stop()
 		w.approve(id)

@@ -41,12 +41,12 @@ const (
 // example by opening a sign-in page, and then retries the call.
 func IsForClient(code int64) bool { return code <= -32020 && code >= -32099 }
 
-// Late is returned by a [Server] whose context ended while a tool was running. Many tools ignore cancellation, so a
-// response can still arrive.
-type Late struct {
+// StillRunningError is returned by a [Server] whose context ended while a tool was running. Many tools ignore
+// cancellation, so a response can still arrive.
+type StillRunningError struct {
 	// Wait returns the response, or an error if ctx ends or no response can arrive. It must be called exactly once.
 	Wait func(ctx context.Context) (jsontext.Value, error)
 }
 
 // Error reports that there is no response yet.
-func (*Late) Error() string { return "the MCP server didn't answer in time" }
+func (*StillRunningError) Error() string { return "the MCP server didn't answer in time" }

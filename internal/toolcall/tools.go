@@ -31,10 +31,10 @@ const (
 	toolListTimeout  = 2 * time.Minute // for all pages together
 )
 
-// Listed caches the tools in a tools/list result, and rewrites the result for the agent. It removes the tools in
-// Options.Refused, and adjusts the schemas of the tools that require approval.
-func (h *Holder) Listed(result jsontext.Value) jsontext.Value {
-	page := Members(result)
+// RewriteToolList caches the tools in a tools/list result, and rewrites the result for the agent. It removes the tools
+// in Options.Refused, and adjusts the schemas of the tools that require approval.
+func (h *Holder) RewriteToolList(result jsontext.Value) jsontext.Value {
+	page := Fields(result)
 	tools := Read[[]Object](page["tools"])
 	for _, t := range tools {
 		if t != nil && !h.isExempt(h.cacheTool(t)) {
@@ -61,7 +61,7 @@ func nextCursor(page Object) (cursor string, found bool) {
 func describeAsHeld(t Object) {
 	delete(t, "outputSchema") // a "not done yet" reply would fail the client's validation
 	delete(t, "execution")    // a client without task support would treat a task handle as a success
-	schema := Members(t["inputSchema"])
+	schema := Fields(t["inputSchema"])
 	schema["properties"] = withField(schema["properties"], againArgument, JSON(map[string]string{
 		"type":        "string",
 		"description": "Leave this out, unless a result of this tool told you its value.",
@@ -71,11 +71,11 @@ func describeAsHeld(t Object) {
 
 // cacheTool parses and caches a tools/list entry. It logs a warning if a destructive hint overrides Options.Free.
 func (h *Holder) cacheTool(listed Object) (string, tool) {
-	name, hints := Read[string](listed["name"]), Members(listed["annotations"])
+	name, hints := Read[string](listed["name"]), Fields(listed["annotations"])
 	t := tool{
 		// MCP defines destructiveHint only for tools that aren't read-only.
 		destructive: Read[bool](hints["destructiveHint"]) && !Read[bool](hints["readOnlyHint"]),
-		needsTask:   Read[string](Members(listed["execution"])["taskSupport"]) == "required",
+		needsTask:   Read[string](Fields(listed["execution"])["taskSupport"]) == "required",
 		schema:      listed["inputSchema"],
 	}
 	h.mu.Lock()
@@ -119,15 +119,16 @@ func (h *Holder) Schema(name string) jsontext.Value {
 	return t.schema
 }
 
-// KnownFree reports whether a tool is cached and exempt from approval. Unlike Free, it never queries the server.
-func (h *Holder) KnownFree(name string) bool {
+// IsKnownExempt reports whether a tool is cached and exempt from approval. Unlike LookUpExempt, it never queries the
+// server.
+func (h *Holder) IsKnownExempt(name string) bool {
 	t, ok := h.cachedTool(name)
 	return ok && h.isExempt(name, t)
 }
 
-// Free reports whether a tool is exempt from approval. It queries s if the tool isn't cached. The error is an [*Error]
-// if the server has no such tool, or the tool is in Options.Refused.
-func (h *Holder) Free(ctx context.Context, s Server, name string) (free bool, err error) {
+// LookUpExempt reports whether a tool is exempt from approval. It queries s if the tool isn't cached. The error is an
+// [*Error] if the server has no such tool, or the tool is in Options.Refused.
+func (h *Holder) LookUpExempt(ctx context.Context, s Server, name string) (free bool, err error) {
 	if matchesAny(name, h.options.Refused...) {
 		return false, &Error{
 			Code:    CodeParams,
@@ -163,7 +164,7 @@ func (h *Holder) fetchTool(ctx context.Context, s Server, name string) (tool, er
 		if err != nil {
 			return tool{}, err
 		}
-		page := Members(result)
+		page := Fields(result)
 		for _, listed := range Read[[]Object](page["tools"]) {
 			name, t := h.cacheTool(listed)
 			all[name] = t

@@ -17,7 +17,7 @@ func TestCallRunsDespiteASlowListWithAnEmptyCursor(t *testing.T) {
 		"it starts over":     {``: more, `""`: more},
 		"it is rejected":     {``: more},
 	} {
-		inWorld(t, func(w *world) {
+		withFixture(t, func(w *fixture) {
 			w.options.Wait = time.Hour
 			w.options.Timeout = 5 * time.Second
 			w.start()
@@ -34,7 +34,7 @@ func TestCallRunsDespiteASlowListWithAnEmptyCursor(t *testing.T) {
 				return nil, &Error{Code: CodeParams}
 			}
 			result := must(w.holder.Call(w.Context(), Call{Params: paramsOf("credit", `{"amount":1}`), Server: server}))
-			w.equal(name, textOf(Members(result)), "done")
+			w.equal(name, textOf(Fields(result)), "done")
 		})
 	}
 }

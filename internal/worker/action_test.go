@@ -16,7 +16,7 @@ import (
 func TestRun_ReleasesTheTaskIfTheActionCannotStart(t *testing.T) { // [G3, O4]
 	for name, action := range map[string]worker.Action{
 		"it isn't ready":        {Timeout: time.Second, Ready: func() error { return errors.New("no such program") }},
-		"it outlasts its lease": {Timeout: time.Hour, Whole: true},
+		"it outlasts its lease": {Timeout: time.Hour, NeedsFullTimeout: true},
 	} {
 		conn := newFaultyConn(t, timings.Timings{}, always(fault{}))
 		task, err := conn.AdmitTask(t.Context(), worker.NewAttempt(order(), true))

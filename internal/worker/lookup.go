@@ -29,24 +29,24 @@ func (o *Owner) lookUpOutcome(ctx context.Context, action Action, situation rule
 	lookup, watch := action.Lookup, wait.Start()
 	reported, outcome, err := lookup.Find(ctx, min(lookup.Timeout, o.timeLeft()))
 	o.emit(core.EventLookup, watch.Elapsed(), err)
-	situation.Young = minOperationAge(o.Task.Task.Attempt) < lookup.FirstLease
+	situation.InFirstLease = minOperationAge(o.Task.Task.Attempt) < lookup.FirstLease
 	step := rules.AfterLookup(situation, outcome, err != nil)
-	if step.Move != rules.MoveObserve {
+	if step.Type != rules.StepObserve {
 		return o.runStep(ctx, action, situation, step)
 	}
-	if !rules.Agrees(lookup.Intent, reported, outcome.Type) {
+	if !rules.IntentsMatch(lookup.Intent, reported, outcome.Type) {
 		// Observe is rejected if the credential lacks the evidence permission, so ignore its error, and state the
 		// mismatch in the escalation's reason too.
 		_ = lookup.Observe(ctx, reported, outcome)
 		reason := rules.Outcome{Reason: "the provider has the call with another intent"}
-		return o.reportStep(ctx, rules.Step{Move: rules.MoveHandOver, Outcome: reason})
+		return o.reportStep(ctx, rules.Step{Type: rules.StepEscalate, Outcome: reason})
 	}
 	result, err := o.Report(ctx, api.OutcomeOf(outcome))
 	if err != nil {
 		return result, err
 	}
 	status, _ := rules.ParseStatus(string(result.Operation.Status))
-	if step = rules.AfterObservation(status, outcome); step.Move == rules.MoveLeave {
+	if step = rules.AfterObservation(status, outcome); step.Type == rules.StepSkip {
 		return result, nil
 	}
 	return o.reportStep(ctx, step)

@@ -66,7 +66,7 @@ const maxLatePermits = 3
 func (o *Owner) acquirePermit(ctx context.Context, callTimeout time.Duration) error {
 	var lastErr error
 	if o.Task.Task.CallWithin > 0 { // the task came with a permit
-		o.Holds = true
+		o.MayHoldPermit = true
 	} else {
 		lastErr = o.requestFirstPermit(ctx)
 	}
@@ -83,7 +83,7 @@ func (o *Owner) acquirePermit(ctx context.Context, callTimeout time.Duration) er
 		if !rules.IsTemporary(lastErr) || late == maxLatePermits {
 			return lastErr
 		}
-		if lost > 1 && (o.timeLeft() <= 0 || o.Repeat == nil || !o.Repeat(api.Outcome{}, lastErr)) {
+		if lost > 1 && (o.timeLeft() <= 0 || o.WaitForRetry == nil || !o.WaitForRetry(api.Outcome{}, lastErr)) {
 			return rules.KeepUncertain(lastErr)
 		}
 		err := o.requestPermit(ctx, o.Backend.ConfirmTask)
@@ -97,12 +97,12 @@ func (o *Owner) acquirePermit(ctx context.Context, callTimeout time.Duration) er
 // requestFirstPermit prefers ConfirmTask, because a delayed StartTask that arrived after a retry would add a second
 // permit.
 func (o *Owner) requestFirstPermit(ctx context.Context) error {
-	held := o.Holds
+	held := o.MayHoldPermit
 	err := o.requestPermit(ctx, o.Backend.ConfirmTask)
 	if !rules.IsUnsupported(err) {
 		return err
 	}
-	o.Holds = held // an older server lacks ConfirmTask, so that request recorded no permit
+	o.MayHoldPermit = held // an older server lacks ConfirmTask, so that request recorded no permit
 	return o.requestPermit(ctx, o.Backend.StartTask)
 }
 
@@ -113,7 +113,7 @@ type permitEndpoint func(ctx context.Context, id string, s api.TaskStart) (api.T
 // even if the request was never sent, so that the owner releases its task and a retry doesn't wait for the lease.
 func (o *Owner) requestPermit(ctx context.Context, endpoint permitEndpoint) error {
 	permitted, err := endpoint(ctx, o.Task.Operation.ID, api.TaskStart{Token: o.Task.Task.Token})
-	o.Holds = o.Holds || !rules.IsVerdict(err)
+	o.MayHoldPermit = o.MayHoldPermit || !rules.IsVerdict(err)
 	if err == nil {
 		o.Task = permitted
 	}
@@ -141,19 +141,19 @@ func (o *Owner) checkPermit(callTimeout time.Duration) error {
 	return nil
 }
 
-// decideWithoutPermit returns the next step after a failure to get a permit. It adapts rules.WithoutPermission to a
+// decideWithoutPermit returns the next step after a failure to get a permit. It adapts rules.StepWithoutPermit to a
 // backend's errors.
 func (o *Owner) decideWithoutPermit(situation rules.Situation, cause error) rules.Step {
 	// An older server sends no reason. While the lease lasts, it rejects only a second call, so assume that reason.
 	if driver.ReasonOf(cause) == string(driver.ErrNotOwner) && o.timeLeft() > 0 {
-		cause = &driver.Error{Class: driver.ErrNotOwner, Reason: rules.ReasonNoPromise}
+		cause = &driver.Error{Class: driver.ErrNotOwner, Reason: rules.ReasonNotIdempotent}
 	}
-	situation.Holds = o.Holds
-	step := rules.WithoutPermission(situation, cause)
-	if step.Outcome.Type == rules.OutcomeFailed && !o.Holds { // the backend has already saved this failure
-		return rules.Step{Move: rules.MoveLeave}
+	situation.MayHoldPermit = o.MayHoldPermit
+	step := rules.StepWithoutPermit(situation, cause)
+	if step.Outcome.Type == rules.OutcomeFailed && !o.MayHoldPermit { // the backend has already saved this failure
+		return rules.Step{Type: rules.StepSkip}
 	}
-	if step.Move == rules.MoveReport && driver.ClassOf(cause) == driver.ErrMisconfigured {
+	if step.Type == rules.StepReport && driver.ClassOf(cause) == driver.ErrMisconfigured {
 		step.Outcome.Reason = "the permission couldn't be used: " + cause.Error()
 	}
 	return step

@@ -28,23 +28,23 @@ type Backend interface {
 
 // An Owner runs one task while this process holds its lease. It isn't safe for concurrent use.
 type Owner struct {
-	Backend Backend
-	Task    api.Task // as the backend last returned it
-	Holds   bool     // an earlier request may have recorded a call permit, even if Task doesn't show one
+	Backend       Backend
+	Task          api.Task // as the backend last returned it
+	MayHoldPermit bool     // an earlier request may have recorded a call permit, even if Task doesn't show one
 
-	// Repeat is the retry policy. It is called after reporting out has failed, waits for the backoff, and returns
-	// whether to retry. For a failed permit request, out is empty. A nil Repeat acts as if it returned false.
-	Repeat func(out api.Outcome, err error) bool
-	// Tell, if not nil, receives events for logs and metrics. event is one of the types of core.Event.
-	Tell func(event string, elapsed time.Duration, err error)
+	// WaitForRetry is the retry policy. It is called after reporting out has failed, waits for the backoff, and returns
+	// whether to retry. For a failed permit request, out is empty. A nil WaitForRetry acts as if it returned false.
+	WaitForRetry func(out api.Outcome, err error) bool
+	// OnEvent, if not nil, receives events for logs and metrics. event is one of the types of core.Event.
+	OnEvent func(event string, elapsed time.Duration, err error)
 }
 
 // An Action describes how to perform a task. Only Timeout and Call are required.
 type Action struct {
-	Timeout time.Duration // timeout of the provider call
-	Whole   bool          // require the lease to cover all of Timeout, instead of shortening the call
-	Promise bool          // the provider deduplicates calls by idempotency key
-	Doubt   string        // if set, replaces the default reason for escalating, which is worded for handlers
+	Timeout          time.Duration // timeout of the provider call
+	NeedsFullTimeout bool          // require the lease to cover all of Timeout, instead of shortening the call
+	Idempotent       bool          // the provider deduplicates calls by idempotency key
+	EscalationReason string        // if set, replaces the default reason for escalating, which is worded for handlers
 
 	// Ready runs before the permit is requested. If it fails, the owner reports "not sent" without calling the
 	// provider, and the error's text becomes the operation's reason.
@@ -65,17 +65,17 @@ type Result struct {
 // report wasn't confirmed. The action's own success or failure is in the Result.
 func (o *Owner) Run(ctx context.Context, action Action) (Result, error) {
 	situation := rules.Situation{
-		Called:  o.Task.Task.MayHaveBeenCalled,
-		Overdue: o.Task.Task.Overdue,
-		Finds:   action.Lookup != nil,
-		Promise: action.Promise,
+		Called:     o.Task.Task.MayHaveBeenCalled,
+		Overdue:    o.Task.Task.Overdue,
+		CanLookUp:  action.Lookup != nil,
+		Idempotent: action.Idempotent,
 	}
 	step := rules.FirstStep(situation)
 	switch {
-	case step.Move == rules.MoveLookUp:
+	case step.Type == rules.StepLookUp:
 		return o.lookUpOutcome(ctx, action, situation)
-	case step.Move == rules.MoveHandOver && action.Doubt != "":
-		step.Outcome.Reason = action.Doubt
+	case step.Type == rules.StepEscalate && action.EscalationReason != "":
+		step.Outcome.Reason = action.EscalationReason
 	}
 	return o.runStep(ctx, action, situation, step)
 }
@@ -84,19 +84,19 @@ func (o *Owner) Run(ctx context.Context, action Action) (Result, error) {
 func (o *Owner) runStep(
 	ctx context.Context, action Action, situation rules.Situation, step rules.Step,
 ) (Result, error) {
-	if step.Move == rules.MoveCall {
+	if step.Type == rules.StepCall {
 		return o.permitAndCall(ctx, action, situation)
 	}
 	return o.reportStep(ctx, step)
 }
 
-// reportStep reports a step's outcome or its escalation. For MoveLeave, it writes nothing.
+// reportStep reports a step's outcome or its escalation. For StepSkip, it writes nothing.
 func (o *Owner) reportStep(ctx context.Context, step rules.Step) (Result, error) {
-	if step.Move == rules.MoveLeave {
+	if step.Type == rules.StepSkip {
 		return Result{Operation: o.Task.Operation}, nil
 	}
 	out := api.OutcomeOf(step.Outcome)
-	if step.Move == rules.MoveHandOver {
+	if step.Type == rules.StepEscalate {
 		out.Status = api.NeedsReconciliation
 	}
 	r, err := o.Report(ctx, out)
@@ -108,11 +108,11 @@ func (o *Owner) reportStep(ctx context.Context, step rules.Step) (Result, error)
 func (o *Owner) permitAndCall(ctx context.Context, action Action, situation rules.Situation) (Result, error) {
 	if action.Ready != nil {
 		if err := action.Ready(); err != nil {
-			return o.GiveBack(ctx, err.Error())
+			return o.ReportNotSent(ctx, err.Error())
 		}
 	}
 	requiredTime := time.Duration(0)
-	if action.Whole {
+	if action.NeedsFullTimeout {
 		requiredTime = action.Timeout
 	}
 	permitErr := o.acquirePermit(ctx, requiredTime)
@@ -121,8 +121,8 @@ func (o *Owner) permitAndCall(ctx context.Context, action Action, situation rule
 	}
 	o.emit(core.EventCall, o.Task.Elapsed(), permitErr)
 	step := o.decideWithoutPermit(situation, permitErr)
-	if step.Move == rules.MoveHandOver && action.Doubt != "" {
-		step.Outcome.Reason = action.Doubt + ", and the timings of its kind allow no other call"
+	if step.Type == rules.StepEscalate && action.EscalationReason != "" {
+		step.Outcome.Reason = action.EscalationReason + ", and the timings of its kind allow no other call"
 	}
 	r, err := o.reportStep(ctx, step)
 	r.Uncalled = explainSkippedCall(r, permitErr)
@@ -134,9 +134,9 @@ func (o *Owner) timeLeft() time.Duration {
 	return time.Duration(o.Task.Task.FinishWithin)*time.Millisecond - o.Task.Elapsed()
 }
 
-// GiveBack reports "not sent", which releases the task and this owner's call permit. The owner must not have called the
-// provider, and must not call it afterward.
-func (o *Owner) GiveBack(ctx context.Context, reason string) (Result, error) {
+// ReportNotSent reports "not sent", which releases the task and this owner's call permit. The owner must not have
+// called the provider, and must not call it afterward.
+func (o *Owner) ReportNotSent(ctx context.Context, reason string) (Result, error) {
 	return o.Report(ctx, api.OutcomeOf(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason}))
 }
 
@@ -153,14 +153,14 @@ func (o *Owner) Report(ctx context.Context, out api.Outcome) (Result, error) {
 			}
 			return Result{Operation: op, Outcome: out}, nil
 		}
-		if rules.IsVerdict(err) || o.Repeat == nil || !o.Repeat(out, err) {
+		if rules.IsVerdict(err) || o.WaitForRetry == nil || !o.WaitForRetry(out, err) {
 			return Result{Operation: o.Task.Operation, Outcome: out}, err
 		}
 	}
 }
 
 func (o *Owner) emit(event string, elapsed time.Duration, err error) {
-	if o.Tell != nil {
-		o.Tell(event, elapsed, err)
+	if o.OnEvent != nil {
+		o.OnEvent(event, elapsed, err)
 	}
 }

@@ -123,7 +123,7 @@ func (l *faultyConn) admit(t *testing.T) *worker.Owner {
 	}
 	return &worker.Owner{
 		Backend: l, Task: task,
-		Repeat: func(api.Outcome, error) bool { return wait.Sleep(t.Context(), time.Second) },
+		WaitForRetry: func(api.Outcome, error) bool { return wait.Sleep(t.Context(), time.Second) },
 	}
 }
 
@@ -324,7 +324,7 @@ func TestPermit_ReleasesTheTaskWhenRetriesStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFaultyConn(t, timings.Timings{}, always(fault{}))
 		owner := l.admit(t)
-		owner.Repeat = nil
+		owner.WaitForRetry = nil
 		l.fault = func(call string, _ int) fault {
 			if call != "ask" {
 				return fault{}

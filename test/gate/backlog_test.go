@@ -140,7 +140,7 @@ func TestNotificationOfPendingRequestOvertakesTheHistory(t *testing.T) {
 	b.submit("", 0, 200)
 	b.clock.Advance(time.Hour)
 	b.submit("", 200, 201)
-	taken, _, err := desk.NoticesOf(b).Take(t.Context(),
+	taken, _, err := desk.OutboxOf(b).Take(t.Context(),
 		desk.Audience{Events: []string{driver.EventRequestWaiting}}, 16, time.Minute)
 	b.check(err)
 	if len(taken) != 16 || taken[0].Name != "200" || taken[1].Name != "0" {

@@ -178,10 +178,10 @@ func jobs() []job {
 			return nil
 		}},
 		{"a batch of request notifications", func(ctx context.Context, w *world) error {
-			_, _, err := desk.NoticesOf(w.store).Take(ctx, desk.Audience{}, 16, 0)
+			_, _, err := desk.OutboxOf(w.store).Take(ctx, desk.Audience{}, 16, 0)
 			return err
 		}},
-		{"reminders", func(ctx context.Context, w *world) error { return desk.NoticesOf(w.store).PlanReminders(ctx) }},
+		{"reminders", func(ctx context.Context, w *world) error { return desk.OutboxOf(w.store).PlanReminders(ctx) }},
 		{"a batch of operation notifications", func(ctx context.Context, w *world) error {
 			events := []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}
 			_, err := w.store.(driver.Notifier).TakeNotices(ctx, events, 16, 0)

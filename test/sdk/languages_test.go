@@ -79,7 +79,7 @@ func comparisons(t *testing.T) string {
 	for _, approved := range intents {
 		for _, theirs := range intents {
 			for _, as := range []rules.OutcomeType{rules.OutcomeSucceeded, rules.OutcomeFailed} {
-				agree.WriteString(map[bool]string{true: "y", false: "n"}[rules.Agrees(approved, theirs, as)])
+				agree.WriteString(map[bool]string{true: "y", false: "n"}[rules.IntentsMatch(approved, theirs, as)])
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (p *provider) receive(call message, reply func(command)) {
 		p.scripts[call.Function] = scripts[1:]
 	}
 	go func() { // a script ends with its world
-		p.world.changed()
+		p.world.notifyWaiters()
 		reply(next(call))
 	}()
 }
@@ -102,7 +102,7 @@ func (p *provider) refundSlowly() (called, release func()) {
 	released := make(chan struct{})
 	p.will("perform", func(call message) command {
 		reply := p.refund(call)
-		p.world.changed()
+		p.world.notifyWaiters()
 		select {
 		case <-released:
 		case <-p.world.ctx.Done():

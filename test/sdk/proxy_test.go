@@ -70,7 +70,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.connections[r.RemoteAddr] = true
 	fault := p.fault
 	p.mu.Unlock()
-	p.world.changed()
+	p.world.notifyWaiters()
 	if x.outcome == "not_sent" {
 		p.world.provider.forbid("after the report not_sent")
 	}
@@ -78,7 +78,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if x.step != "recover" && r.Method != http.MethodGet {
 		p.writes.Add(1)
 	}
-	p.world.changed()
+	p.world.notifyWaiters()
 	if response == nil {
 		panic(http.ErrAbortHandler)
 	}

@@ -25,7 +25,7 @@ func results() []situation {
 		}},
 		{name: "the reason of a revocation", play: func(w *world) {
 			a := w.approved(setup{})
-			grant, operator := api.Under{"grant": w.id("17")}, api.By(pawl.Caller{Principal: "olga"})
+			grant, operator := api.Under{"grant": w.id("17")}, api.FromCaller(pawl.Caller{Principal: "olga"})
 			w.check(w.adminClient().Revoke(w.ctx, api.Revocation{Under: grant, Reason: "fraud", From: operator}))
 			a.wantReason("revoked", "", "ask", "status")
 		}},
@@ -100,7 +100,7 @@ func refundStatuses() []situation {
 			err = shop.Observe(w.ctx, op.ID, api.Observation{
 				Intent:  api.Intent{Kind: op.Kind, Details: []byte(op.Details)},
 				Outcome: api.Outcome{Status: api.Failed},
-				From:    api.By(pawl.Caller{Principal: "webhook"}),
+				From:    api.FromCaller(pawl.Caller{Principal: "webhook"}),
 			})
 			w.check(err)
 			a.wantText("done", "returned refund")

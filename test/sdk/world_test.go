@@ -112,7 +112,7 @@ func secretIn(text string) string {
 	return ""
 }
 
-func (w *world) changed() {
+func (w *world) notifyWaiters() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	close(w.change)
@@ -265,7 +265,7 @@ func (w *world) adminClient() *remote.Server {
 
 // answer approves or denies the request for an order, as a lead.
 func (w *world) answer(by, order string, yes bool) (err error) {
-	lead := api.By(pawl.Caller{Principal: by, Tenant: w.tenant, Scopes: []string{"lead"}})
+	lead := api.FromCaller(pawl.Caller{Principal: by, Tenant: w.tenant, Scopes: []string{"lead"}})
 	for limit := time.Now().Add(w.stepTimeout); time.Now().Before(limit); {
 		review, failed := w.adminClient().Review(w.ctx, w.id(order), lead.Caller)
 		if err = failed; err == nil {

@@ -66,7 +66,7 @@ func ownerBugs() []Bug {
 			Name:       "a second permit needs no deduplication",
 			File:       "internal/rules/owner.go",
 			Old:        "if op.Standing > 0 && !provider.Complete() {",
-			New:        "if op.Standing > 0 && !provider.Complete() && !(BUG && owner.Holds(op)) {",
+			New:        "if op.Standing > 0 && !provider.Complete() && !(BUG && owner.HoldsPermit(op)) {",
 			DetectedAs: "happened 2 times",
 		},
 		{
@@ -93,8 +93,8 @@ func ownerBugs() []Bug {
 		{
 			Name:       "an empty lookup is a failure",
 			File:       "internal/rules/recovery.go",
-			Old:        "case s.Young:",
-			New:        `case BUG: return newReportStep(OutcomeFailed, ""); case s.Young:`,
+			Old:        "case s.InFirstLease:",
+			New:        `case BUG: return newReportStep(OutcomeFailed, ""); case s.InFirstLease:`,
 			DetectedAs: "its operation is failed",
 		},
 		{

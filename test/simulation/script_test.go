@@ -73,7 +73,7 @@ type script struct {
 
 // newCommand returns the owner of one step. Each step is a new process, which knows only the task, and ends with ctx.
 func (s script) newCommand(ctx context.Context) *worker.Owner {
-	return &worker.Owner{Backend: s.server, Task: s.task, Repeat: func(api.Outcome, error) bool {
+	return &worker.Owner{Backend: s.server, Task: s.task, WaitForRetry: func(api.Outcome, error) bool {
 		return wait.Sleep(ctx, time.Second) && !s.dead.Load()
 	}}
 }

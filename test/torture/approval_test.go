@@ -126,7 +126,7 @@ func askedWith(people []string) state {
 func stateOfRequest(q *driver.Request) state {
 	var people []string
 	for _, e := range q.Log {
-		if e.Type == rules.EntryYes {
+		if e.Type == rules.EntryApproval {
 			people = append(people, e.By)
 		}
 	}

@@ -29,7 +29,7 @@ type Rule struct {
 
 // Policy returns the settings that every gate for this configuration must enforce. The error is ErrMisconfigured.
 func (c Config) Policy() (access.Policy, error) {
-	people, err := c.ListOfPeople()
+	people, err := c.UserDirectory()
 	if err != nil {
 		return access.Policy{}, err
 	}

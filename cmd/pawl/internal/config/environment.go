@@ -37,7 +37,7 @@ func UnknownVariables(environment []string) (misspelled, others []string) {
 	}
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
-		upper := strings.ToUpper(spelling.Clean(name))
+		upper := strings.ToUpper(spelling.Normalize(name))
 		if runtime.GOOS == "windows" { // variable names are case-insensitive there
 			name = strings.ToUpper(name)
 		}

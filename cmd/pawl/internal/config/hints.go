@@ -46,7 +46,7 @@ func syntaxHintFor(line string) string {
 	}
 	line = yamlComment.ReplaceAllString(line, "")
 	for _, r := range line {
-		if r > unicode.MaxASCII && spelling.Stray(string(r)) != "" {
+		if r > unicode.MaxASCII && spelling.StrayChar(string(r)) != "" {
 			return "the line has " + spelling.Describe(r) + "; use only ordinary spaces and straight quotes"
 		}
 	}
@@ -64,7 +64,7 @@ func syntaxHintFor(line string) string {
 
 // warnOfStrayCharacter warns if a name or value starts or ends with an invisible character or a quote.
 func (c *Config) warnOfStrayCharacter(n *yaml.Node, name string) {
-	if stray := spelling.Stray(n.Value); stray != "" {
+	if stray := spelling.StrayChar(n.Value); stray != "" {
 		c.warnings = append(c.warnings, linePrefix(n.Line)+name+" has "+stray+", which counts as a part of it")
 	}
 }

@@ -22,12 +22,12 @@ type Person struct {
 	AnswersFor        []string `yaml:"answers_for,omitempty" help:"Other tenants whose requests the user can approve or deny, at most 100."`
 }
 
-// ListOfPeople builds the user directory from the people and roles sections. The error is ErrMisconfigured.
-func (c Config) ListOfPeople() (*desk.People, error) {
-	var list []desk.Listed
+// UserDirectory builds the user directory from the people and roles sections. The error is ErrMisconfigured.
+func (c Config) UserDirectory() (*desk.People, error) {
+	var list []desk.ListedUser
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
 		p := c.People[name]
-		list = append(list, desk.Listed{
+		list = append(list, desk.ListedUser{
 			Name:              name,
 			DisplayName:       p.DisplayName,
 			OtherNames:        p.OtherNames,
@@ -47,8 +47,8 @@ func (c Credential) Caller() driver.Caller {
 	}
 }
 
-// Answers reports whether the credential has the approve permission.
-func (c Credential) Answers() bool { return slices.Contains(c.Rights, service.Approve) }
+// CanApprove reports whether the credential has the approve permission.
+func (c Credential) CanApprove() bool { return slices.Contains(c.Rights, service.Approve) }
 
 // approverSources lists the ways in which a configuration lets approvers authenticate.
 type approverSources struct {
@@ -62,7 +62,7 @@ func (c Config) listApproverSources(people *desk.People) approverSources {
 	a := approverSources{people: people}
 	for _, name := range slices.Sorted(maps.Keys(c.Credentials)) {
 		switch who := c.Credentials[name]; {
-		case !who.Answers():
+		case !who.CanApprove():
 		case slices.Contains(who.Rights, service.OnBehalf):
 			a.applications = append(a.applications, fmt.Sprintf("the credential %q", name))
 		default:
@@ -91,7 +91,7 @@ func (c Config) HasApprovers() bool {
 // approvalWarnings reports settings that could let an action bypass its approval rule, or let one user count as two
 // approvers.
 func (c Config) approvalWarnings() []string {
-	people, err := c.ListOfPeople()
+	people, err := c.UserDirectory()
 	if err != nil || len(c.Approvals) == 0 {
 		return nil
 	}

@@ -69,7 +69,7 @@ func TestSalvageKeepsOnlyRemainingAccess(t *testing.T) {
 		c, _ := last.Salvage(write(t, text))
 		bob := c.People["bob"]
 		got := strings.Join(slices.Concat(slices.Sorted(maps.Keys(c.Credentials)), bob.OtherNames, bob.Roles), " ")
-		if _, err := c.ListOfPeople(); err != nil || got != want {
+		if _, err := c.UserDirectory(); err != nil || got != want {
 			t.Errorf("%s\ngot %q and %v, want %q", text, got, err, want)
 		}
 	}

@@ -87,7 +87,7 @@ func (c Config) Salvage(path string) (Config, error) {
 	if _, known := c.IdentityProviders[c.Console.OpenID.Issuer]; !known {
 		c.Console.OpenID = OpenID{}
 	}
-	if _, err := c.ListOfPeople(); err != nil { // salvagePeople returns a valid list, so the error is in the roles
+	if _, err := c.UserDirectory(); err != nil { // salvagePeople returns a valid list, so the error is in the roles
 		c.Roles = nil
 	}
 	return c, nil
@@ -174,7 +174,7 @@ func (c Config) salvagePeople(section *yaml.Node) map[string]Person {
 			keepOnlyIdentity(name)
 		}
 	}
-	if _, err := (Config{People: people}).ListOfPeople(); err == nil {
+	if _, err := (Config{People: people}).UserDirectory(); err == nil {
 		return people
 	}
 	// The list as a whole is invalid, for example because two users share a name. The previous list was valid, so the

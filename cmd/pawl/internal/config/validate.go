@@ -48,7 +48,7 @@ func (c Config) validate() error {
 	_, err = Loopback(c.MonitoringListen)
 	check(err == nil || c.MonitoringListen == "",
 		"monitoring_listen must be an address with a port, such as 127.0.0.1:9464")
-	check(c.HasClients() || !c.hasServerKeys(), "%s", MissingClients)
+	check(c.HasClients() || !c.hasServerKeys(), "%s", NoClientsMessage)
 	for name, credential := range c.Credentials {
 		if err := credential.validate(); err != nil {
 			check(false, "the credential %q %v", name, err)
@@ -82,15 +82,15 @@ func (c Config) validate() error {
 	check(n.URL == "" || n.URLFile == "", "notify has url and url_file; keep one")
 	err = desk.CheckRules(c.Rules(), math.MaxInt64) // only the store knows how long a grant can last
 	check(err == nil, "%v", err)
-	_, err = c.ListOfPeople()
+	_, err = c.UserDirectory()
 	check(err == nil, "%v", err)
 	c.validateConsole(check)
 	slices.Sort(problems)
 	return joinProblems(problems)
 }
 
-// MissingClients explains why a server can't use a configuration for which [Config.HasClients] is false.
-const MissingClients = "credentials is missing; without it or identity_providers, no client can call the API"
+// NoClientsMessage explains why a server can't use a configuration for which [Config.HasClients] is false.
+const NoClientsMessage = "credentials is missing; without it or identity_providers, no client can call the API"
 
 // HasClients reports whether any client can authenticate. Without clients, a configuration is only for commands that
 // open the store directly.

@@ -218,7 +218,7 @@ func (s *approvalsDemo) printSummary(ctx context.Context) error {
 			return err
 		}
 		fmt.Printf("\nThe record of $%s: %s\n",
-			toolcall.Read[credit](toolcall.Members(r.Details)["arguments"]).Amount, r.Status)
+			toolcall.Read[credit](toolcall.Fields(r.Details)["arguments"]).Amount, r.Status)
 		for _, e := range r.Events {
 			display.Printf("%s\n", strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s",
 				e.At.Local().Format(time.TimeOnly), e.What, e.Source, strings.TrimPrefix(e.Outcome, "unknown")), " "))

@@ -81,7 +81,7 @@ func surveyRows(s server.Survey) (rows Table) {
 	return append(rows, []any{"rules", "have the fingerprint " + s.Fingerprint})
 }
 
-func describeApprover(a server.Answerer) string {
+func describeApprover(a server.EligibleApprover) string {
 	switch {
 	case a.Credential != "" && a.Person != "":
 		return fmt.Sprintf("%q, with the credential %q", a.Person, a.Credential)
@@ -103,7 +103,7 @@ func describeApprover(a server.Answerer) string {
 	return fmt.Sprintf("%q, %s", a.Person, signIn)
 }
 
-func describeTenants(a server.Answerer) string {
+func describeTenants(a server.EligibleApprover) string {
 	switch {
 	case a.AnyTenant && a.SignIn != "":
 		return "for their own tenant"

@@ -109,7 +109,8 @@ func Benchmark(report bench.Report) Table {
 		rows = append(rows, []any{r.Callers, r.Rate, fmt.Sprintf("%.2f ms", r.P50), fmt.Sprintf("%.2f ms", r.P99)})
 	}
 	const once = "Each of %d operations was performed once, even if all callers sent the same request."
-	return append(rows, nil, []any{report.Alone}, []any{report.Together}, []any{fmt.Sprintf(once, report.Operations)})
+	return append(rows, nil, []any{report.SingleCallerLimit}, []any{report.ConcurrentLimit},
+		[]any{fmt.Sprintf(once, report.Operations)})
 }
 
 // ProviderTest returns the report of pawl provider test.

@@ -147,7 +147,7 @@ func eventTable(r approvals.Review, events []admin.Event) string {
 	events = slices.Clone(events)
 	for i, e := range events {
 		events[i].Source = formatPrincipal(r, e.Source)
-		events[i].Reason = spelling.Prose(e.Reason)
+		events[i].Reason = spelling.NormalizeWhitespace(e.Reason)
 	}
 	return Events(events).String()
 }
@@ -155,7 +155,7 @@ func eventTable(r approvals.Review, events []admin.Event) string {
 // reviewRows returns the request's fields, except for the events and the fields that formatRemarks or toolCallView
 // shows.
 func reviewRows(r approvals.Review) Table {
-	r.Why = spelling.Prose(r.Why)
+	r.Why = spelling.NormalizeWhitespace(r.Why)
 	r.Amount = "" // a bare amount could mislead: only its field name in the details shows whether it is in cents
 	r.Currency = ""
 	if len(r.SameAction) > 0 {
@@ -225,7 +225,8 @@ func formatDuplicateWarning(r approvals.Review, width int) string {
 	for _, same := range r.SameAction {
 		line := formatMinute(same.At) + "  " + describeDuplicate(same)
 		if same.Reason != "" {
-			line += escape(fmt.Sprintf(": %q", truncateChars(spelling.Prose(same.Reason), maxExcerptChars)))
+			line += escape(fmt.Sprintf(": %q",
+				truncateChars(spelling.NormalizeWhitespace(same.Reason), maxExcerptChars)))
 		}
 		remark += wrapWords("  ", "    ", line, width)
 	}
@@ -236,7 +237,7 @@ func formatDuplicateWarning(r approvals.Review, width int) string {
 }
 
 func describeDuplicate(same admin.SameAction) string {
-	return rules.DescribeSame(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
+	return rules.DescribeDuplicate(cmp.Or(same.ID, same.OperationID), same.Status, same.Resolved, same.By)
 }
 
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
@@ -278,7 +279,7 @@ func extractTextBlocks(r approvals.Review) (_ approvals.Review, blocks []textBlo
 		copied = end
 	}
 	r.Details = append(short, r.Details[copied:]...)
-	if why := spelling.Prose(r.Why); strings.Contains(why, "\n") {
+	if why := spelling.NormalizeWhitespace(r.Why); strings.Contains(why, "\n") {
 		blocks = append(blocks, textBlock{path: "why", text: why + "\n"})
 		r.Why = fmt.Sprintf("<text %d above>", len(blocks))
 	}

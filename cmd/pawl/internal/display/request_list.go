@@ -112,7 +112,7 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 
 func reasonAndWarningLines(r approvals.Review) (lines []string) {
 	if r.Why != "" {
-		lines = append(lines, "why: "+escape(strings.ReplaceAll(spelling.Prose(r.Why), "\n", " ")))
+		lines = append(lines, "why: "+escape(strings.ReplaceAll(spelling.NormalizeWhitespace(r.Why), "\n", " ")))
 	}
 	if len(r.SameAction) > 0 {
 		line := "! same action: " + describeDuplicate(r.SameAction[0])

@@ -53,7 +53,7 @@ func toolCallView(r approvals.Review, call toolCall, width int) string {
 	diffs := formatDiffs(readable.Diffs(call.Arguments), width)
 	tail := formatHistory(r, indent, width)
 	if warnings != "" {
-		tail += "\n" + wrapWords("! ", "! ", escape(spelling.Prose(warnings)), width)
+		tail += "\n" + wrapWords("! ", "! ", escape(spelling.NormalizeWhitespace(warnings)), width)
 	}
 	tail += formatRemarks(r, width)
 
@@ -204,7 +204,7 @@ func UnknownOutcome(r approvals.Review) string {
 	if IsSafeToPaste(r.ID) && r.Tenant == "" {
 		id = r.ID
 	}
-	reason := truncateChars(spelling.Prose(r.Reason), maxExcerptChars)
+	reason := truncateChars(spelling.NormalizeWhitespace(r.Reason), maxExcerptChars)
 	return "\n" + wrapWords("Unknown outcome: ", "  | ", escape(fmt.Sprintf("%s: %q", id, reason)), width) +
 		Sprintf("  To see the call:    pawl approvals %s\n", id) +
 		Sprintf("  If it took effect:  pawl resolve %s succeeded --reason TEXT\n", id) +

@@ -194,7 +194,7 @@ func (e *endpoint) liveSession(ctx context.Context) (*remoteSession, error) {
 func (e *endpoint) activateSession(s *serverStream) {
 	session := &remoteSession{
 		id:         s.session.id,
-		version:    toolcall.Read[string](toolcall.Members(s.response.Result)["protocolVersion"]),
+		version:    toolcall.Read[string](toolcall.Fields(s.response.Result)["protocolVersion"]),
 		initParams: s.request.Params,
 	}
 	session.lifetime, session.expire = context.WithCancel(e.link.lifetime)

@@ -88,11 +88,11 @@ func findMirrored(schema, value jsontext.Value, levels int) (all []mirroredField
 	if levels < 0 {
 		return nil
 	}
-	described, members := toolcall.Members(schema), toolcall.Members(value)
+	described, members := toolcall.Fields(schema), toolcall.Fields(value)
 	if name := toolcall.Read[string](described["x-mcp-header"]); name != "" {
 		all = append(all, mirroredField{header: paramHeader + name, value: value})
 	}
-	properties := toolcall.Members(described["properties"])
+	properties := toolcall.Fields(described["properties"])
 	for _, name := range slices.Sorted(maps.Keys(properties)) { // sorted, because two can name the same header
 		all = append(all, findMirrored(properties[name], members[name], levels-1)...)
 	}

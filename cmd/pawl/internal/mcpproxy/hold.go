@@ -30,7 +30,7 @@ func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, r
 	})
 	ticket.await()
 	defer ticket.leave()
-	free, err := holder.Free(ctx, server, toolcall.Read[string](m.Params["name"]))
+	free, err := holder.LookUpExempt(ctx, server, toolcall.Read[string](m.Params["name"]))
 	if err != nil {
 		reply(errorResponse(m.ID, err))
 		return
@@ -43,12 +43,12 @@ func (s *session) holdCall(ctx context.Context, m message, ticket queueTicket, r
 		s.setReady(version)
 	}
 	result, err := holder.Call(ctx, toolcall.Call{
-		Params:   m.Params,
-		Server:   server,
-		Client:   s.clientOf(m),
-		Progress: progress,
-		Session:  s,
-		Asked:    ticket.leave,
+		Params:      m.Params,
+		Server:      server,
+		Client:      s.clientOf(m),
+		Progress:    progress,
+		Session:     s,
+		OnSubmitted: ticket.leave,
 	})
 	if err != nil {
 		reply(errorResponse(m.ID, err))

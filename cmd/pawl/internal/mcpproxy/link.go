@@ -133,7 +133,7 @@ func (l *link) completeRequest(m message) bool {
 	x.release()
 	m.ID = x.id
 	if x.method == methodListen && m.Result.Kind() == '{' {
-		result := toolcall.Members(m.Result)
+		result := toolcall.Fields(m.Result)
 		x.restoreSubscriptionID(result)
 		m.Result = toolcall.JSON(result)
 	}
@@ -142,8 +142,8 @@ func (l *link) completeRequest(m message) bool {
 }
 
 // call sends one of the proxy's own requests, and waits for the response. onRelated receives the server's other
-// messages about the request. If ctx ends while a tool is running, the error is a *toolcall.Late, and the request stays
-// pending so that a late success can still be recorded.
+// messages about the request. If ctx ends while a tool is running, the error is a *toolcall.StillRunningError, and the
+// request stays pending so that a late success can still be recorded.
 func (l *link) call(
 	ctx context.Context, method string, params toolcall.Object, onRelated func(message),
 ) (jsontext.Value, error) {
@@ -169,7 +169,7 @@ func (l *link) call(
 	case m := <-response:
 		return m.outcome()
 	case id := <-overdue:
-		return nil, &toolcall.Late{Wait: func(ctx context.Context) (jsontext.Value, error) {
+		return nil, &toolcall.StillRunningError{Wait: func(ctx context.Context) (jsontext.Value, error) {
 			defer context.AfterFunc(ctx, func() { l.completeRequest(errorResponse(id, ctx.Err())) })()
 			return (<-response).outcome()
 		}}
@@ -248,7 +248,7 @@ func (l *link) forwardSubscriptionEnd(m message) {
 
 // restoreSubscriptionID replaces the link's ID with the sender's, in the _meta of a message's params or result.
 func (x *exchange) restoreSubscriptionID(fields toolcall.Object) {
-	if meta := toolcall.Members(fields["_meta"]); meta[metaSubscription] != nil {
+	if meta := toolcall.Fields(fields["_meta"]); meta[metaSubscription] != nil {
 		meta[metaSubscription] = x.id
 		fields["_meta"] = toolcall.JSON(meta)
 	}

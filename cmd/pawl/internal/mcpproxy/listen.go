@@ -205,7 +205,7 @@ func (s *pooledSession) serve(w http.ResponseWriter, r *http.Request, m message)
 func (s *pooledSession) checkArguments(r *http.Request, m message) error {
 	holder, name := s.link.holder, toolcall.Read[string](m.Params["name"])
 	server := s.server(m.meta()[toolcall.MetaVersion], func(message) {})
-	if _, err := holder.Free(r.Context(), server, name); err != nil { // loads the schema if it isn't cached
+	if _, err := holder.LookUpExempt(r.Context(), server, name); err != nil { // loads the schema if it isn't cached
 		return err
 	}
 	return checkMirrors(r.Header, mirroredArguments(holder.Schema(name), m.Params["arguments"]))

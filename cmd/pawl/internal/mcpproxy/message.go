@@ -34,7 +34,7 @@ type message struct {
 
 func (m message) isRequest() bool { return m.Method != "" && m.ID != nil }
 
-func (m message) meta() toolcall.Object { return toolcall.Members(m.Params["_meta"]) }
+func (m message) meta() toolcall.Object { return toolcall.Fields(m.Params["_meta"]) }
 
 func (m message) encodeLine() []byte {
 	m.Version = "2.0"

@@ -56,7 +56,7 @@ func (s *session) handle(ctx context.Context, m message, reply func(message)) er
 	switch {
 	case err != nil:
 		reply(errorResponse(m.ID, err))
-	case m.Method == "tools/call" && !s.link.holder.KnownFree(toolcall.Read[string](m.Params["name"])):
+	case m.Method == "tools/call" && !s.link.holder.IsKnownExempt(toolcall.Read[string](m.Params["name"])):
 		go s.holdCall(ctx, m, s.arrivals.join(), reply) // ends by calling reply, which handle's caller awaits
 	default:
 		s.link.forwardRequest(ctx, m, reply)
@@ -104,7 +104,7 @@ func (s *session) trackRequest(
 			s.setReady(version)
 		}
 		if m.Result != nil && request.Method == "tools/list" {
-			m.Result = s.link.holder.Listed(m.Result)
+			m.Result = s.link.holder.RewriteToolList(m.Result)
 		}
 		if _, canceled := errors.AsType[*cancellation](context.Cause(ctx)); canceled {
 			m = message{}
@@ -167,9 +167,9 @@ func (s *session) withVersion(params toolcall.Object, version jsontext.Value) to
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	params = maps.Clone(params)
-	if meta := toolcall.Members(params["_meta"]); version != nil && meta[toolcall.MetaVersion] == nil {
+	if meta := toolcall.Fields(params["_meta"]); version != nil && meta[toolcall.MetaVersion] == nil {
 		meta[toolcall.MetaVersion] = version
-		meta[toolcall.MetaCapabilities] = toolcall.WithoutTasks(toolcall.Members(s.capabilities))
+		meta[toolcall.MetaCapabilities] = toolcall.WithoutTasks(toolcall.Fields(s.capabilities))
 		params["_meta"] = toolcall.JSON(meta)
 	}
 	return params

@@ -218,7 +218,7 @@ func (s *session) initializeWithoutClient() {
 	defer cancel()
 	const initParams = `{"protocolVersion": "2025-11-25", "capabilities": {}, ` +
 		`"clientInfo": {"name": "pawl", "version": "1"}}`
-	params := toolcall.Members([]byte(initParams))
+	params := toolcall.Fields([]byte(initParams))
 	if s.link.serverRequests.lastRoots() != nil {
 		params["capabilities"] = []byte(`{"roots": {}}`)
 	}

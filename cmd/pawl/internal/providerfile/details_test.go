@@ -39,7 +39,7 @@ func TestNestedDetailsMustFit(t *testing.T) {
 
 // TestOptionalDetails: each given detail is sent, and a missing one leaves no empty field.
 func TestOptionalDetails(t *testing.T) {
-	p := must(Load(changed(t,
+	p := must(Load(writeEdited(t,
 		"example: {v: x}", "example: {v: x, cc: a, to: {name: a, floor: 1}}\noptional: [cc, to, to.floor]",
 		"{Idem", `{Cc: "{{details.cc}}", Idem`,
 		"{v: v}", "{v: v, cc: copy, to.name: name}",
@@ -58,7 +58,8 @@ func TestOptionalDetails(t *testing.T) {
 			t.Errorf("%s is sent as %s, want %s", details, got, want)
 		}
 		record := recordReader{record: []byte(`{"v": "x", "copy": "b", "name": "n"}`), paths: p.file.Record.Details}
-		if theirs := must(p.intentOf(record, op.Intent)); !rules.Agrees(op.Intent, theirs, rules.OutcomeSucceeded) {
+		if theirs := must(p.intentOf(record, op.Intent)); !rules.IntentsMatch(op.Intent, theirs,
+			rules.OutcomeSucceeded) {
 			t.Errorf("%s is found as %s", details, theirs.Details)
 		}
 	}
@@ -66,7 +67,7 @@ func TestOptionalDetails(t *testing.T) {
 
 // Unless the file names one of an object's fields, the object can have any fields. A key can contain a dot.
 func TestObjectsSentWhole(t *testing.T) {
-	p := must(Load(changed(t, "{v: x}", "{v: {a: 1}, v.a: x}",
+	p := must(Load(writeEdited(t, "{v: x}", "{v: {a: 1}, v.a: x}",
 		body, `json: {v: "{{details.v}}", w: "{{details.v.a}}"}`), ignore))
 	r := must(p.newRenderer(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), fakeSecret).buildRequest(p.file.Request))
 	if got := string(must(io.ReadAll(r.Body))); got != `{"v":{"b":2},"w":"y"}` {
@@ -76,7 +77,7 @@ func TestObjectsSentWhole(t *testing.T) {
 
 func TestRulesNeedTheirAmount(t *testing.T) {
 	c := config.Config{Kinds: map[string]config.Kind{
-		"k": {ProviderFile: changed(t, "example:", "optional: [v]\nexample:")},
+		"k": {ProviderFile: writeEdited(t, "example:", "optional: [v]\nexample:")},
 	}}
 	for _, rule := range []config.Rule{
 		{Kind: "k", Amount: "v"}, {Kind: "k", Currency: "v.unit"}, {Kind: "other", Amount: "v"},
@@ -98,7 +99,7 @@ func TestLimitWithDecimalsNeedsAString(t *testing.T) {
 		{"{v: {cents: 600}}", "other", "100.00 EUR", false},
 		{`{v: {cents: "6.00"}}`, "k", "100.00 EUR", false},
 	} {
-		file := config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: changed(t, "{v: x}", c.example)}}}
+		file := config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: writeEdited(t, "{v: x}", c.example)}}}
 		file.Approvals = []config.Rule{{Kind: c.kind, UpTo: c.limit, Amount: "v.cents"}}
 		var warnings string
 		_, err := Handlers(file, func(texts ...string) { warnings += strings.Join(texts, "\n") })

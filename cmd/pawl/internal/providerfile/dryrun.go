@@ -109,10 +109,10 @@ func (p *Provider) tryLaterScenario() scenario {
 	return s
 }
 
-// Try performs a dry run. It runs the file's example through a real gate in each scenario, such as a timeout or a lost
-// response, and reports what happens. The provider is a mock on a loopback port that behaves as the file describes. Try
-// reads no secrets, and sends nothing to the file's host.
-func (p *Provider) Try(ctx context.Context) ([]Section, error) {
+// DryRun performs a dry run. It runs the file's example through a real gate in each scenario, such as a timeout or a
+// lost response, and reports what happens. The provider is a mock on a loopback port that behaves as the file
+// describes. DryRun reads no secrets, and sends nothing to the file's host.
+func (p *Provider) DryRun(ctx context.Context) ([]Section, error) {
 	report := p.describeRequests()
 	for _, s := range p.scenarios() {
 		lines, err := (&mockProvider{Provider: *p, scenario: s}).runScenario(ctx)

@@ -24,8 +24,9 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		byID    = "; call by by succeeded 1"
 	)
 	const unheard = "call webhook needs_reconciliation 1"
-	onlyWebhook := changed(t, "lookup:", "#lookup:", "succeeded: [201]", "pending: [202]", "{result: id,", "{id: id,")
-	inside200 := changed(t, "lookup:", "#lookup:", "refused: [422]", "refused: [422]\n  refused_codes: [closed]",
+	onlyWebhook := writeEdited(t, "lookup:", "#lookup:", "succeeded: [201]", "pending: [202]", "{result: id,",
+		"{id: id,")
+	inside200 := writeEdited(t, "lookup:", "#lookup:", "refused: [422]", "refused: [422]\n  refused_codes: [closed]",
 		"example:", "code_at: [error]\ntry_later: {codes: [busy], for: 1h, pause: 10m}\nexample:", "[paid]", "[true]")
 	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
 	for path, want := range map[string]string{
@@ -35,16 +36,18 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		// This file compares no details.
 		ready + "github-issue.yaml": start + "call lookup needs_reconciliation 0" +
 			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later,
-		onlyWebhook:                       unheard + "; call failed 0; call needs_reconciliation 0; " + unheard + "; " + unheard,
-		inside200:                         start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
-		payPalFile:                        start + "call call succeeded 1; call call succeeded 1" + later + byID,
-		twilioFile:                        start + "call lookup needs_reconciliation 0" + lookups + later + byID,
-		changed(t):                        start + "call lookup needs_reconciliation 0" + lookups,
-		changed(t, "lookup:", "#lookup:"): start + "call needs_reconciliation 0; call needs_reconciliation 1",
+		onlyWebhook:                           unheard + "; call failed 0; call needs_reconciliation 0; " + unheard + "; " + unheard,
+		inside200:                             start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
+		payPalFile:                            start + "call call succeeded 1; call call succeeded 1" + later + byID,
+		twilioFile:                            start + "call lookup needs_reconciliation 0" + lookups + later + byID,
+		writeEdited(t):                        start + "call lookup needs_reconciliation 0" + lookups,
+		writeEdited(t, "lookup:", "#lookup:"): start + "call needs_reconciliation 0; call needs_reconciliation 1",
 	} {
-		p := served(t, path, func(http.ResponseWriter, *http.Request) { t.Error("the trial called the file's host") })
+		p := loadWithServer(t, path, func(http.ResponseWriter, *http.Request) {
+			t.Error("the trial called the file's host")
+		})
 		var got []string
-		for _, s := range must(p.Try(t.Context()))[len(p.describeRequests()):] {
+		for _, s := range must(p.DryRun(t.Context()))[len(p.describeRequests()):] {
 			for i, line := range s.Lines {
 				s.Lines[i] = step.ReplaceAllString(line, "$1")
 			}
@@ -57,8 +60,8 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 }
 
 func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
-	p := must(Load(changed(t, "refused: [422]", ""), ignore))
-	refusal := must(p.Try(t.Context()))[len(p.describeRequests())+1]
+	p := must(Load(writeEdited(t, "refused: [422]", ""), ignore))
+	refusal := must(p.DryRun(t.Context()))[len(p.describeRequests())+1]
 	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so the outcome is unknown") {
 		t.Errorf("the section is %+v", refusal)
 	}
@@ -92,7 +95,7 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 				`[{"body":null},`+issue+`]`),
 		},
 	} {
-		p := served(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
+		p := loadWithServer(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
 			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " +
 				string(must(io.ReadAll(r.Body))))
 			if routes[got] == nil || r.Header.Get("Authorization") != "Bearer SECRET" {
@@ -110,7 +113,7 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 			continue
 		}
 		if theirs, out, err := p.find(t.Context(), c); string(out.Result) != "R" ||
-			!rules.Agrees(c.Operation.Intent, theirs, out.Type) {
+			!rules.IntentsMatch(c.Operation.Intent, theirs, out.Type) {
 			t.Errorf("%s: the lookup is %v, %+v, %v", name, theirs, out, err)
 		}
 	}

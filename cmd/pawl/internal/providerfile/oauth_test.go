@@ -16,7 +16,7 @@ import (
 func TestCallsShareOneToken(t *testing.T) {
 	// Servers write a byte order mark, a number as a string, and the type text/plain.
 	tokens := play(respond(200, "\ufeff"+`{"access_token": "t", "expires_in": "3600"}`))
-	p := served(t, copied(t, payPalFile), with(tokens.ServeHTTP, "Content-Type", "text/plain"))
+	p := loadWithServer(t, copied(t, payPalFile), with(tokens.ServeHTTP, "Content-Type", "text/plain"))
 	var calls sync.WaitGroup
 	for range 20 {
 		calls.Go(func() {
@@ -39,7 +39,7 @@ func TestCallsShareOneToken(t *testing.T) {
 
 // Some providers return the same token until it expires. Pawl must not fetch it again for each call.
 func TestNearlyExpiredTokenIsReused(t *testing.T) {
-	p := served(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
+	p := loadWithServer(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
 	got := must(p.accessToken(t.Context()))
 	if left := got.renewAt.Sub(got.fetchedAt); left <= 0 || left >= 50*time.Second {
 		t.Errorf("the token is renewed after %v", left)
@@ -48,13 +48,15 @@ func TestNearlyExpiredTokenIsReused(t *testing.T) {
 
 func TestSecretInForm(t *testing.T) {
 	const settings = "  secret_in_form: true\n  scopes: [a, b]\n  form: {audience: api}\n  client_id:"
-	p := served(t, copied(t, payPalFile, "  client_id:", settings), func(w http.ResponseWriter, r *http.Request) {
-		const want = "audience=api&client_id=CLIENT-ID&client_secret=the-secret&grant_type=client_credentials&scope=a+b"
-		if _ = r.ParseForm(); r.PostForm.Encode() != want || r.Header.Get("Authorization") != "" {
-			t.Errorf("the form is %s", r.PostForm.Encode())
-		}
-		sendJSON(w, 200, object{"access_token": "t"})
-	})
+	p := loadWithServer(t, copied(t, payPalFile, "  client_id:", settings),
+		func(w http.ResponseWriter, r *http.Request) {
+			const want = "audience=api&client_id=CLIENT-ID&client_secret=the-secret" +
+				"&grant_type=client_credentials&scope=a+b"
+			if _ = r.ParseForm(); r.PostForm.Encode() != want || r.Header.Get("Authorization") != "" {
+				t.Errorf("the form is %s", r.PostForm.Encode())
+			}
+			sendJSON(w, 200, object{"access_token": "t"})
+		})
 	must(p.accessToken(t.Context()))
 }
 
@@ -73,7 +75,7 @@ func TestNoCallIsSentWithoutToken(t *testing.T) {
 		"a token's end": {h: with(respond(200, `{"access_token": "a\nprivate"}`), "Content-Type", "application/json")},
 	} {
 		requests := play(c.h)
-		p := served(t, copied(t, payPalFile), requests.ServeHTTP)
+		p := loadWithServer(t, copied(t, payPalFile), requests.ServeHTTP)
 		out, err := p.perform(t.Context(), core.Call{Operation: driver.Operation{Intent: p.exampleIntent()}})
 		alarm := driver.ReasonOf(out.Problem) == rules.ReasonCredentials
 		if err != nil || out.Type != rules.OutcomeNotSent || alarm != c.alarm || out.RetryAfter != c.pause ||

@@ -39,7 +39,8 @@ func (p *Provider) runPrecheck(ctx context.Context, op driver.Operation) (out ru
 		if err != nil {
 			return precheckOutcome(rules.OutcomeNotSent, err), false
 		}
-		if !rules.Agrees(op.Intent, theirs, rules.OutcomeFailed) { // with OutcomeFailed, null doesn't count as a match
+		// with OutcomeFailed, null doesn't count as a match
+		if !rules.IntentsMatch(op.Intent, theirs, rules.OutcomeFailed) {
 			return precheckOutcome(rules.OutcomeFailed,
 				providerErrorf("the provider has another %s than the approved one", name)), false
 		}

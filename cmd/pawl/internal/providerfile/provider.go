@@ -61,7 +61,7 @@ func Handlers(c config.Config, warn func(...string)) (handlers []pawl.Handler, e
 				return nil, driver.Errorf(driver.ErrMisconfigured,
 					"the secret in %s, for the kind %s, can't be used: %w", path, kind, err)
 			}
-			warn(secret.Doubts("the secret in "+path, text)...)
+			warn(secret.TypoWarnings("the secret in "+path, text)...)
 		}
 		handlers = append(handlers, toPublicHandler(p.handler(kind)))
 	}

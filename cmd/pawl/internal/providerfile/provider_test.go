@@ -59,8 +59,8 @@ func write(t *testing.T, path, text string) string {
 	return path
 }
 
-// changed writes the file billing with pairs of replacements, and its key.
-func changed(t *testing.T, pairs ...string) string {
+// writeEdited writes the file billing with pairs of replacements, and its key.
+func writeEdited(t *testing.T, pairs ...string) string {
 	folder := t.TempDir()
 	write(t, filepath.Join(folder, "key"), "sk_first\r\n")
 	return write(t, filepath.Join(folder, "billing.yaml"), strings.NewReplacer(pairs...).Replace(billing))
@@ -68,8 +68,8 @@ func changed(t *testing.T, pairs ...string) string {
 
 func ignore(...string) {}
 
-// served loads a file, and replaces its host by a server of this test.
-func served(t *testing.T, path string, h http.HandlerFunc) *Provider {
+// loadWithServer loads a file, and replaces its host by a server of this test.
+func loadWithServer(t *testing.T, path string, h http.HandlerFunc) *Provider {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	p := must(Load(path, ignore))
@@ -92,7 +92,7 @@ func callWith(v any) core.Call {
 func TestDroppedConnectionIsNotRetried(t *testing.T) {
 	for name, template := range map[string]string{"a body": body, "no body": `query: {v: "{{details.v}}"}`} {
 		var calls atomic.Int32
-		p := served(t, changed(t, body, template), func(w http.ResponseWriter, r *http.Request) {
+		p := loadWithServer(t, writeEdited(t, body, template), func(w http.ResponseWriter, r *http.Request) {
 			if must(io.ReadAll(r.Body)); calls.Add(1) == 2 {
 				panic(http.ErrAbortHandler)
 			}
@@ -112,7 +112,7 @@ func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 	server.EnableHTTP2, server.Config.ErrorLog = true, slog.NewLogLogger(slog.DiscardHandler, 0)
 	server.StartTLS()
 	defer server.Close()
-	p := must(Load(changed(t, "http://127.0.0.1", server.URL), ignore))
+	p := must(Load(writeEdited(t, "http://127.0.0.1", server.URL), ignore))
 	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent ||
 		!strings.Contains(out.Reason, "certificate") {
 		t.Errorf("with an unknown authority: %+v", out)
@@ -128,7 +128,7 @@ func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 func TestTimeoutErrorNamesCallTimeout(t *testing.T) {
 	ctx, expire := context.WithCancel(t.Context())
 	defer expire()
-	p := served(t, changed(t), func(http.ResponseWriter, *http.Request) { expire(); <-t.Context().Done() })
+	p := loadWithServer(t, writeEdited(t), func(http.ResponseWriter, *http.Request) { expire(); <-t.Context().Done() })
 	if out, err := p.perform(ctx, callWith("x")); !strings.Contains(fmt.Sprint(err), "call_timeout") {
 		t.Errorf("got %+v, %v", out, err)
 	}
@@ -137,7 +137,7 @@ func TestTimeoutErrorNamesCallTimeout(t *testing.T) {
 // The test also checks that no status causes a second request.
 func TestOnlyListedStatusesDetermineOutcome(t *testing.T) {
 	var status, calls atomic.Int32
-	p := served(t, changed(t), func(w http.ResponseWriter, r *http.Request) {
+	p := loadWithServer(t, writeEdited(t), func(w http.ResponseWriter, r *http.Request) {
 		calls.Add(1)
 		w.Header().Set("Location", "/elsewhere")
 		respond(int(status.Load()), paid)(w, r)
@@ -153,8 +153,8 @@ func TestOnlyListedStatusesDetermineOutcome(t *testing.T) {
 }
 
 func TestSecretsAreRereadAndNeverShown(t *testing.T) {
-	path := changed(t)
-	p := served(t, path, func(w http.ResponseWriter, r *http.Request) {
+	path := writeEdited(t)
+	p := loadWithServer(t, path, func(w http.ResponseWriter, r *http.Request) {
 		respond(201, strings.Replace(paid, "cr_1", r.Header.Get("Authorization"), 1))(w, r)
 	})
 	for text, want := range map[string]string{
@@ -173,14 +173,14 @@ func TestSecretsAreRereadAndNeverShown(t *testing.T) {
 }
 
 func TestUnlistedCodeSaysWhatToDo(t *testing.T) {
-	path := changed(t, "example:", "code_at: [error]\nexample:")
+	path := writeEdited(t, "example:", "code_at: [error]\nexample:")
 	for response, want := range map[string]bool{
 		`{"error":"order_locked"}`:          true,
 		`{"error":"order_locked","id":"R"}`: false, // something has happened
 		`{}`:                                false,
 	} {
 		// The error is only for the log.
-		out, _ := served(t, path, respond(201, response)).perform(t.Context(), callWith("x"))
+		out, _ := loadWithServer(t, path, respond(201, response)).perform(t.Context(), callWith("x"))
 		if out.Type != rules.OutcomeUnknown ||
 			strings.Contains(out.Reason, "list it in request.refused_codes") != want {
 			t.Errorf("with %s, the outcome is %+v", response, out)
@@ -195,7 +195,7 @@ func TestReasonsOmitSensitiveData(t *testing.T) {
 		"no final status":          respond(201, `{"s":"private"}`),
 		"without a valid response": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
-		p := served(t, changed(t, body, `query: {v: "{{details.v}}", key: "{{secrets.key}}"}`), h)
+		p := loadWithServer(t, writeEdited(t, body, `query: {v: "{{details.v}}", key: "{{secrets.key}}"}`), h)
 		var log bytes.Buffer
 		gate := must(pawl.New(t.Context(), must(memstore.New(nil)),
 			&pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))},

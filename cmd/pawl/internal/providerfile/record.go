@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// This file reads a provider's record in one way for calls, checks, lookups, and webhooks [G8]. rules.Agrees then
+// This file reads a provider's record in one way for calls, checks, lookups, and webhooks [G8]. rules.IntentsMatch then
 // compares the resulting intent with the approved one.
 
 // identify returns the ID, result, and age of a record.

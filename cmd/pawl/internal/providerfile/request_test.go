@@ -56,7 +56,9 @@ func TestDetailsStayData(t *testing.T) {
 		},
 	} {
 		arrived := make(chan any, len(values))
-		p := served(t, changed(t, c.pairs...), func(_ http.ResponseWriter, r *http.Request) { arrived <- c.got(r) })
+		p := loadWithServer(t, writeEdited(t, c.pairs...), func(_ http.ResponseWriter, r *http.Request) {
+			arrived <- c.got(r)
+		})
 		for _, v := range values {
 			refused, err := slices.Contains(c.refused, v), p.validateDetails(callWith(v))
 			out, _ := p.perform(t.Context(), callWith(v)) // recovery doesn't check first
@@ -75,7 +77,7 @@ func TestDetailsStayData(t *testing.T) {
 }
 
 func TestDetailsMustFit(t *testing.T) {
-	p := must(Load(changed(t, "/found", `"/found/{{details.v}}"`), ignore))
+	p := must(Load(writeEdited(t, "/found", `"/found/{{details.v}}"`), ignore))
 	for details, want := range map[string]string{
 		`{}`: "exactly", `{"v":"x","w":1}`: "exactly", `{"v":1}`: "must be text", `{"v":null}`: "must be text", `{"v":{"a":1}}`: "must be text",
 		`{"v":"../x"}`: "in a path", // of the lookup
@@ -89,7 +91,7 @@ func TestDetailsMustFit(t *testing.T) {
 }
 
 func TestJSONKeepsTypes(t *testing.T) {
-	p := must(Load(changed(t, "{v: x}", "{v: [1]}",
+	p := must(Load(writeEdited(t, "{v: x}", "{v: [1]}",
 		body, `json: {v: "{{details.v}}", a: [2.50, "1", 2024-01-31, no, true, null, {}, []]}`), ignore))
 	r := must(p.newRenderer(callWith([]any{9007199254740991.0, "a"}).Operation, fakeSecret).
 		buildRequest(p.file.Request))

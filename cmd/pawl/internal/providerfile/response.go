@@ -29,7 +29,7 @@ type response struct {
 // asJSON normalizes a body to UTF-8 JSON where possible. It tolerates what real servers send: a byte order mark,
 // Latin-1, an incorrect content type, or a URL-encoded form.
 func asJSON(body []byte, contentType string) []byte {
-	body = place.Unmarked(body)
+	body = place.StripBOM(body)
 	media, parameters, _ := mime.ParseMediaType(contentType) // an invalid content type is ignored
 	if strings.EqualFold(parameters["charset"], "iso-8859-1") && !utf8.Valid(body) {
 		var text []byte

@@ -19,7 +19,7 @@ func TestRecordDeterminesOutcome(t *testing.T) {
 		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paid[:20]: 0,
 		paid + strings.Repeat(" ", maxBody): 0,
 	} {
-		p := served(t, changed(t), respond(201, text))
+		p := loadWithServer(t, writeEdited(t), respond(201, text))
 		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
 			t.Errorf("%.100s is %v, %v; want %v", text, out.Type, err, want)
 		}
@@ -30,7 +30,7 @@ func TestRecordDeterminesOutcome(t *testing.T) {
 	}
 	for _, name := range []string{`"op"`, `"v"`} {
 		sample := []byte(paidWith(name, `"other"`))
-		if _, err := must(Load(changed(t), ignore)).ReadSample(sample, ignore); err == nil ||
+		if _, err := must(Load(writeEdited(t), ignore)).ReadSample(sample, ignore); err == nil ||
 			!strings.Contains(err.Error(), name) {
 			t.Errorf("a sample without %s: %v", name, err)
 		}
@@ -44,7 +44,8 @@ func TestRecordOfAnotherOperation(t *testing.T) {
 		paidWith(id, another): 0, strings.Replace(paidWith(id, another), "paid", "declined", 1): 0,
 		paidWith(id, id[:20]): rules.OutcomeSucceeded, paidWith(`"op"`, `"other"`): rules.OutcomeSucceeded,
 	} {
-		if out, err := served(t, changed(t), respond(201, text)).perform(t.Context(), callWith("x")); out.Type != want {
+		if out, err := loadWithServer(t, writeEdited(t), respond(201, text)).perform(t.Context(),
+			callWith("x")); out.Type != want {
 			t.Errorf("%s is %v, %v; want %v", text, out.Type, err, want)
 		}
 	}
@@ -54,15 +55,15 @@ func TestIDInCapitals(t *testing.T) {
 	c := callWith("x")
 	c.Operation.ID[0] = 0xab
 	record := paidWith(id, strings.ToUpper(c.Operation.ID.String()))
-	_, found, _ := served(t, changed(t), respond(200, `{"data":[`+record+`]}`)).find(t.Context(), c)
-	called, _ := served(t, changed(t), respond(201, record)).perform(t.Context(), c)
+	_, found, _ := loadWithServer(t, writeEdited(t), respond(200, `{"data":[`+record+`]}`)).find(t.Context(), c)
+	called, _ := loadWithServer(t, writeEdited(t), respond(201, record)).perform(t.Context(), c)
 	if found.Type != rules.OutcomeSucceeded || called.Type != rules.OutcomeSucceeded {
 		t.Errorf("the lookup is %v, and the call is %v", found.Type, called.Type)
 	}
 }
 
 func TestNullListIsAnError(t *testing.T) {
-	_, _, err := served(t, changed(t), respond(200, `{"data":null}`)).find(t.Context(), callWith("x"))
+	_, _, err := loadWithServer(t, writeEdited(t), respond(200, `{"data":null}`)).find(t.Context(), callWith("x"))
 	if err == nil || !strings.Contains(err.Error(), "has null") {
 		t.Errorf("got %v", err)
 	}
@@ -96,12 +97,12 @@ func TestLookupClassifiesRecords(t *testing.T) {
 		{401, list(), "unknown"},
 		{500, paid, "unknown"},
 	} {
-		theirs, out, err := served(t, changed(t), respond(c.status, `{"data": `+c.data+`}`)).
+		theirs, out, err := loadWithServer(t, writeEdited(t), respond(c.status, `{"data": `+c.data+`}`)).
 			find(t.Context(), callWith("x"))
 		got := out.Type.String()
 		if err != nil {
 			got = "unknown"
-		} else if out.Final() && !rules.Agrees(callWith("x").Operation.Intent, theirs, out.Type) {
+		} else if out.Final() && !rules.IntentsMatch(callWith("x").Operation.Intent, theirs, out.Type) {
 			got = "conflict"
 		}
 		if got != c.want {
@@ -127,16 +128,17 @@ func TestNonstandardResponsesAreParsed(t *testing.T) {
 		"a form":            {with(respond(201, "id=cr%5F1&s=paid\n"), "Content-Type", "application/x-www-form-urlencoded"), "cr_1"},
 		"a large number":    {respond(201, paidWith(`"cr_1"`, "12345678901234567890")), "12345678901234567890"},
 	} {
-		if out, err := served(t, changed(t), c.h).perform(t.Context(), callWith("x")); string(out.Result) != c.result {
+		if out, err := loadWithServer(t, writeEdited(t), c.h).perform(t.Context(),
+			callWith("x")); string(out.Result) != c.result {
 			t.Errorf("%s: got %+v, %v", name, out, err)
 		}
 	}
-	dotted := served(t, changed(t, "result: id", `result: "a.@odata.id"`),
+	dotted := loadWithServer(t, writeEdited(t, "result: id", `result: "a.@odata.id"`),
 		respond(201, paidWith(`"id"`, `"a": {"@odata.id": 7}, "id"`)))
 	if out, err := dotted.perform(t.Context(), callWith("x")); string(out.Result) != "7" {
 		t.Errorf("a name with a dot: got %+v, %v", out, err)
 	}
-	empty := served(t, changed(t, "[404]", "[204]"), respond(204, ""))
+	empty := loadWithServer(t, writeEdited(t, "[404]", "[204]"), respond(204, ""))
 	if _, out, err := empty.find(t.Context(), callWith("x")); out.Type != rules.OutcomeAbsent {
 		t.Errorf("a lookup without content: got %+v, %v", out, err)
 	}

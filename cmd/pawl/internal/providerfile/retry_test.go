@@ -181,7 +181,7 @@ func TestExpiredToken(t *testing.T) {
 // A 401 is logged however the file classifies it, and for lookups too.
 func TestEach401IsLogged(t *testing.T) {
 	for refused, want := range map[string]int{"[422]": 2, "[401]": 1} {
-		r := newRig(t, changed(t, "[422]", refused), respond(401, ""))
+		r := newRig(t, writeEdited(t, "[422]", refused), respond(401, ""))
 		r.execute("k", "")
 		if r.after(time.Minute); r.alarms() != want {
 			t.Errorf("with refused: %s, want %d alarms in:\n%s", refused, want, r.log.String())
@@ -191,7 +191,7 @@ func TestEach401IsLogged(t *testing.T) {
 
 func TestErrorCodesDetermineOutcome(t *testing.T) {
 	const unknown, failed, notSent = rules.OutcomeUnknown, rules.OutcomeFailed, rules.OutcomeNotSent
-	p := must(Load(changed(t,
+	p := must(Load(writeEdited(t,
 		"example:", "code_at: [error.code, error]\ntry_later: {codes: [busy], for: 1h}\nexample:",
 		"refused: [422]", "refused: [422]\n  refused_codes: [closed, 21211]"), ignore))
 	for _, c := range []struct {
@@ -233,7 +233,7 @@ func TestErrorCodesDetermineOutcome(t *testing.T) {
 // accepting is a provider that responds with 202 and its ID, and tells the outcome only by a webhook.
 func accepting(t *testing.T) (*rig, *script) {
 	provider := play(respond(202, `{"id": "job_1"}`))
-	path := changed(t,
+	path := writeEdited(t,
 		"lookup:", "#lookup:",
 		"succeeded: [201]", "pending: [202]",
 		"{result: id,", "{id: id, result: id,",
@@ -287,14 +287,15 @@ func TestLookupByID(t *testing.T) {
 		{200, "[]", "error"},
 		{404, "{}", "error"},
 	} {
-		p := served(t, copied(t, payPalFile), play(respond(200, "access_token=t"), respond(c.status, c.body)).ServeHTTP)
+		p := loadWithServer(t, copied(t, payPalFile),
+			play(respond(200, "access_token=t"), respond(c.status, c.body)).ServeHTTP)
 		call := callWith(nil)
 		call.Operation = driver.Operation{Intent: p.exampleIntent(), Reason: rules.WithProviderID("", "R1")}
 		theirs, out, err := p.find(t.Context(), call)
 		got := out.Type.String()
 		if err != nil {
 			got = "error"
-		} else if out.Final() && !rules.Agrees(call.Operation.Intent, theirs, out.Type) {
+		} else if out.Final() && !rules.IntentsMatch(call.Operation.Intent, theirs, out.Type) {
 			got = "conflict"
 		}
 		if got != c.want {

@@ -62,7 +62,7 @@ func copied(t *testing.T, path string, pairs ...string) string {
 }
 
 func newRig(t *testing.T, path string, h http.HandlerFunc) *rig {
-	r := &rig{T: t, provider: served(t, path, h)}
+	r := &rig{T: t, provider: loadWithServer(t, path, h)}
 	now := func() time.Time { return time.Unix(1<<30, r.passed.Load()) }
 	r.store = must(memstore.New(&memstore.Options{Now: now}))
 	t.Cleanup(func() { _ = r.store.Close() })

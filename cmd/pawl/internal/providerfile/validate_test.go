@@ -63,7 +63,7 @@ func TestLoadRejectsInvalidFiles(t *testing.T) {
 			[3]string{"404", status, "lookup.absent has " + status})
 	}
 	for _, c := range cases {
-		_, err := Load(changed(t, c[0], c[1]), ignore)
+		_, err := Load(writeEdited(t, c[0], c[1]), ignore)
 		if !errors.Is(err, driver.ErrMisconfigured) || !strings.Contains(err.Error(), c[2]) ||
 			strings.Contains(err.Error(), "sk_1") {
 			t.Errorf("with %s: got %v, want %q", c[1], err, c[2])
@@ -154,7 +154,7 @@ func TestRiskySettingsCauseWarnings(t *testing.T) {
 	if got := warningsOf(copied(t, twilioFile, "ACCOUNT", "AC"+strings.Repeat("0123abcd", 4))); got != nil {
 		t.Errorf("an account's ID isn't a secret: %q", got)
 	}
-	got := strings.Join(warningsOf(changed(t, "[422]", "[401]", "[404]", "[403]")), "\n")
+	got := strings.Join(warningsOf(writeEdited(t, "[422]", "[401]", "[404]", "[403]")), "\n")
 	if !strings.Contains(got, "uses up its approval") || !strings.Contains(got, "looks absent") {
 		t.Errorf("with 401 as a refusal, and 403 as absent: %q", got)
 	}

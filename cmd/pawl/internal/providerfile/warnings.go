@@ -98,9 +98,9 @@ func (p *Provider) pendingWarnings(record json.RawMessage) (texts []string) {
 	return texts
 }
 
-// RemembersOperations reports whether a kind's provider recognizes an operation ID that it has seen before, because
+// DeduplicatesOrLooksUp reports whether a kind's provider recognizes an operation ID that it has seen before, because
 // it deduplicates calls or has a lookup.
-func RemembersOperations(kind config.Kind) (bool, error) {
+func DeduplicatesOrLooksUp(kind config.Kind) (bool, error) {
 	if kind.ProviderFile == "" {
 		return kind.Timings().Provider.Complete(), nil
 	}

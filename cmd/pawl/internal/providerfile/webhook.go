@@ -134,11 +134,11 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 		out.Record.ID = "" // so far, it is the webhook's result, which would never match a pending action's ID
 	}
 	if r.hasRecord {
-		reader.record = place.Unmarked(body)
+		reader.record = place.StripBOM(body)
 		if r.prefix != "" {
 			reader.record = place.Find(reader.record, strings.TrimSuffix(r.prefix, "."))
 		}
-		out.Record = r.identify(reader.record, textAt(place.Unmarked(body), r.fields.Result))
+		out.Record = r.identify(reader.record, textAt(place.StripBOM(body), r.fields.Result))
 	}
 	if r.configured.OperationID == "" {
 		o.OperationID = p.operationIDOf(reader.record)

@@ -12,7 +12,7 @@ import (
 )
 
 // This file enumerates the paths by which an approval can reach the server: personal tokens, sign-ins, and applications
-// that act for users. It tests each path by approving a simulated request (desk.Trial), which runs the real
+// that act for users. It tests each path by approving a simulated request (desk.Simulation), which runs the real
 // authorization code without using the store.
 
 // anotherTenant stands for all tenants that the configuration doesn't name.
@@ -20,15 +20,15 @@ const anotherTenant = "(another tenant)"
 
 // An approvalPath is one way to submit an approval.
 type approvalPath struct {
-	Answerer
+	EligibleApprover
 	// approve submits an approval to a simulated request of the given tenant, and reports whether it counted. If the
 	// path is open to many users, each call acts as a user who hasn't approved yet.
-	approve func(t *desk.Trial, tenant string) bool
+	approve func(t *desk.Simulation, tenant string) bool
 }
 
 // findPaths returns the paths whose approvals count under rule r. Applications come last, because an approval sent
 // through an application can block the personal approval of that credential's holder.
-func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
+func (s surveyor) findPaths(r desk.ResolvedRule) []approvalPath {
 	credentials := map[string]service.Credential{}
 	for _, c := range s.auth.tokens {
 		credentials[c.Name] = c
@@ -38,19 +38,19 @@ func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
 		c := credentials[name]
 		session := s.newSession(c)
 		own := approvalPath{
-			Answerer: Answerer{Person: c.Caller.Principal, Credential: name},
-			approve:  func(t *desk.Trial, _ string) bool { return session.TryYes(t, nil) },
+			EligibleApprover: EligibleApprover{Person: c.Caller.Principal, Credential: name},
+			approve:          func(t *desk.Simulation, _ string) bool { return session.SimulateApproval(t, nil) },
 		}
 		if s.probeTenants(&own, r, s.desk.People().Tenants(driver.Caller(c.Caller))) {
 			personal = append(personal, own)
 		}
 		application := approvalPath{
-			Answerer: Answerer{Credential: name, CountsAsOne: !c.SignsPeopleIn},
-			approve: func(t *desk.Trial, tenant string) bool {
+			EligibleApprover: EligibleApprover{Credential: name, CountsAsOne: !c.SignsPeopleIn},
+			approve: func(t *desk.Simulation, tenant string) bool {
 				user := api.Caller(s.desk.NextApprover(t))
 				user.Tenant = tenant
 				user.Scopes = []string{cmp.Or(r.Role, "any")}
-				return session.TryYes(t, &user)
+				return session.SimulateApproval(t, &user)
 			},
 		}
 		if s.probeTenants(&application, r, nil) {
@@ -65,13 +65,13 @@ func (s surveyor) findPaths(r desk.Ruling) []approvalPath {
 
 // probeTenants records in path the tenants in which its approval counts under r, and reports whether there are any. It
 // tries the candidates, or all tenants if candidates is nil.
-func (s surveyor) probeTenants(path *approvalPath, r desk.Ruling, candidates []string) bool {
+func (s surveyor) probeTenants(path *approvalPath, r desk.ResolvedRule, candidates []string) bool {
 	if candidates == nil {
 		candidates = s.tenants
-		path.AnyTenant = path.approve(s.desk.Try(r, anotherTenant), anotherTenant)
+		path.AnyTenant = path.approve(s.desk.Simulate(r, anotherTenant), anotherTenant)
 	}
 	for _, tenant := range slices.Sorted(slices.Values(candidates)) {
-		if !path.AnyTenant && path.approve(s.desk.Try(r, tenant), tenant) {
+		if !path.AnyTenant && path.approve(s.desk.Simulate(r, tenant), tenant) {
 			path.Tenants = append(path.Tenants, tenant)
 		}
 	}
@@ -124,7 +124,7 @@ func (s surveyor) signInMethods() (all []signInMethod) {
 
 // findSignInPaths returns the paths through one sign-in method: first the sets of groups whose members can all approve,
 // and then the users whose entry in people lets them approve more than their groups alone do.
-func (s surveyor) findSignInPaths(method signInMethod, r desk.Ruling) (found []approvalPath) {
+func (s surveyor) findSignInPaths(method signInMethod, r desk.ResolvedRule) (found []approvalPath) {
 	if method.byName {
 		for _, name := range method.groups {
 			found = append(found, s.findUserPaths(method, r, name)...)
@@ -170,7 +170,7 @@ func (s surveyor) findSignInPaths(method signInMethod, r desk.Ruling) (found []a
 
 // findUserPaths returns the paths of a user who has permissions by name. If no entry in people yields a path, it tries
 // all tenants, because the user's tenant is known only at sign-in.
-func (s surveyor) findUserPaths(method signInMethod, r desk.Ruling, name string) (found []approvalPath) {
+func (s surveyor) findUserPaths(method signInMethod, r desk.ResolvedRule, name string) (found []approvalPath) {
 	for _, person := range s.people {
 		if person.Name == name || slices.Contains(person.OtherNames, name) {
 			person.Name = name
@@ -181,10 +181,10 @@ func (s surveyor) findUserPaths(method signInMethod, r desk.Ruling, name string)
 			}
 		}
 	}
-	path := approvalPath{Answerer: Answerer{Person: name, SignIn: method.name}}
-	path.approve = func(t *desk.Trial, tenant string) bool {
+	path := approvalPath{EligibleApprover: EligibleApprover{Person: name, SignIn: method.name}}
+	path.approve = func(t *desk.Simulation, tenant string) bool {
 		c, err := method.credential(name, tenant, []string{name})
-		return err == nil && s.newSession(c).TryYes(t, nil)
+		return err == nil && s.newSession(c).SimulateApproval(t, nil)
 	}
 	if found == nil && s.probeTenants(&path, r, nil) {
 		found = append(found, path)
@@ -194,18 +194,18 @@ func (s surveyor) findUserPaths(method signInMethod, r desk.Ruling, name string)
 
 // newSignInPath returns the path of a listed user who signs in with the given groups. If person is nil, the path
 // represents any member of those groups in the request's tenant.
-func (s surveyor) newSignInPath(method signInMethod, person *desk.Listed, groups []string) approvalPath {
-	path := approvalPath{Answerer: Answerer{SignIn: method.name, Groups: groups}}
+func (s surveyor) newSignInPath(method signInMethod, person *desk.ListedUser, groups []string) approvalPath {
+	path := approvalPath{EligibleApprover: EligibleApprover{SignIn: method.name, Groups: groups}}
 	if person != nil {
 		path.Person = person.Name
 	}
-	path.approve = func(t *desk.Trial, tenant string) bool {
+	path.approve = func(t *desk.Simulation, tenant string) bool {
 		name := s.desk.NextApprover(t).Principal
 		if person != nil {
 			name, tenant = person.Name, person.Tenant
 		}
 		c, err := method.credential(name, tenant, groups)
-		return err == nil && c.Caller.Tenant == tenant && s.newSession(c).TryYes(t, nil)
+		return err == nil && c.Caller.Tenant == tenant && s.newSession(c).SimulateApproval(t, nil)
 	}
 	return path
 }

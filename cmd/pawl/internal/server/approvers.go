@@ -28,7 +28,7 @@ type eligibility struct {
 }
 
 // eligibilityFor evaluates a stored approval against this configuration.
-func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
+func (a approvers) eligibilityFor(approval desk.Approval) (result eligibility) {
 	request, entry := approval.Request, approval.Entry
 	sender := desk.Sender(request, entry)
 	// entry.Holder is the credential's own principal. entry.By is the approver, for whom the holder may have acted.
@@ -48,7 +48,7 @@ func (a approvers) eligibilityFor(approval desk.Yes) (result eligibility) {
 // losesEligibility reports whether any part of an approval's eligibility holds under a but not under next. It looks for
 // a loss instead of validating against next alone, because another server or a command may have accepted an approver
 // that neither configuration knows. Such an approval stays valid.
-func (a approvers) losesEligibility(next approvers, approval desk.Yes) bool {
+func (a approvers) losesEligibility(next approvers, approval desk.Approval) bool {
 	had, has := a.eligibilityFor(approval), next.eligibilityFor(approval)
 	return had.credential && !has.credential ||
 		had.listed && !has.listed ||

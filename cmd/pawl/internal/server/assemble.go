@@ -91,7 +91,7 @@ func (p *process) assemble(ctx context.Context, s driver.Store, run func() error
 
 // warnOfKindsWithoutRules warns about each kind that requires approval in the store, but has no rule on this server.
 func (p *process) warnOfKindsWithoutRules(ctx context.Context) error {
-	kinds, err := p.desk().Unruled(ctx)
+	kinds, err := p.desk().KindsWithoutRules(ctx)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (p *process) buildHandler(gate *pawl.Gate) error {
 			return err
 		}
 		// If the file has a byte order mark, accept the secret both without it and with it (secrets.Marked).
-		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(secrets.Secrets, secrets.Marked)...)
+		verify, err := webhook.Signature(w.SignatureHeader, slices.Concat(secrets.Secrets, secrets.WithBOM)...)
 		if err != nil { // a secret in base64 can't include a byte order mark
 			verify, err = webhook.Signature(w.SignatureHeader, secrets.Secrets...)
 		}

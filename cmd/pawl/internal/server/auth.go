@@ -43,7 +43,7 @@ func loadAuthState(c config.Config, last *authState, warn func(...string)) (*aut
 	var tlsErr, consoleErr, peopleErr error
 	a.tls, tlsErr = loadTLSConfig(c, last, warn)
 	a.console, consoleErr = loadConsoleAuth(c, last, warn)
-	a.approvers.people, peopleErr = c.ListOfPeople()
+	a.approvers.people, peopleErr = c.UserDirectory()
 	if peopleErr != nil {
 		a.approvers.people = &desk.People{}
 	}
@@ -102,7 +102,7 @@ func (a *authState) loadCredentials(c config.Config, last *authState, warn func(
 	}
 	a.approvers.credentials = map[string]config.Credential{}
 	for _, accepted := range a.tokens {
-		if cred := c.Credentials[accepted.Name]; cred.Principal != "" && cred.Answers() {
+		if cred := c.Credentials[accepted.Name]; cred.Principal != "" && cred.CanApprove() {
 			a.approvers.credentials[accepted.Name] = cred
 		}
 	}
@@ -164,11 +164,11 @@ func loadTokenHashes(c config.Credential, warn func(...string)) (hashes []servic
 func TokensIn(path string, warn func(...string)) ([]string, error) {
 	const minLength = 16
 	l, err := readSecrets(path, warn)
-	tokens := l.Marked
+	tokens := l.WithBOM
 	for _, token := range l.Secrets {
 		if len(token) >= minLength {
 			tokens = append(tokens, token)
-		} else if marked := "\ufeff" + token; len(marked) < minLength || !slices.Contains(l.Marked, marked) {
+		} else if marked := "\ufeff" + token; len(marked) < minLength || !slices.Contains(l.WithBOM, marked) {
 			return nil, driver.Errorf(driver.ErrMisconfigured,
 				"a token in %s is too short; use a random one, such as from openssl rand -hex 32", path)
 		}

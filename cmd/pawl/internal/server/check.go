@@ -86,10 +86,10 @@ func keyFileWarnings(ctx context.Context, c config.Config) (warnings []string) {
 	return warnings
 }
 
-// AskReady queries /readyz of the running server that uses c. It returns nil if the server can accept new operations,
-// ErrUnavailable if it can't or doesn't respond within five seconds, and ErrMisconfigured if c has no address without
-// TLS.
-func AskReady(ctx context.Context, c config.Config) error {
+// ProbeReadiness queries /readyz of the running server that uses c. It returns nil if the server can accept new
+// operations, ErrUnavailable if it can't or doesn't respond within five seconds, and ErrMisconfigured if c has no
+// address without TLS.
+func ProbeReadiness(ctx context.Context, c config.Config) error {
 	address := cmp.Or(c.MonitoringListen, c.Listen)
 	if c.MonitoringListen == "" && c.TLSCertificate != "" {
 		return driver.Errorf(driver.ErrMisconfigured, "--ready needs an address without TLS; set monitoring_listen")

@@ -61,7 +61,7 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 		c.People = map[string]config.Person{name: {}} // it has no aliases, so Pawl can detect self-approval
 	}
 	p := process{startConfig: c}
-	p.warn(secret.Doubts("PAWL_DEV_TOKEN", token)...)
+	p.warn(secret.TypoWarnings("PAWL_DEV_TOKEN", token)...)
 	if err := p.applyConfig(ctx, c); err != nil {
 		return err
 	}

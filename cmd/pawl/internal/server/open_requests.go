@@ -56,9 +56,9 @@ func (p *process) warnOfFirst(warnings []string, others string) {
 
 // findObstacle simulates the approvals that a request still needs. It returns why they can't be given, or "".
 func (s surveyor) findObstacle(known driver.Known, pathsByRule map[string][]approvalPath) string {
-	trial := s.desk.TryPending(known)
+	trial := s.desk.SimulatePending(known)
 	approves := func(path approvalPath) bool { return path.approve(trial, known.Request.For.Tenant) }
-	for !trial.Approved() && trial.Yeses() < maxSimulatedApprovals {
+	for !trial.Approved() && trial.ApprovalCount() < maxSimulatedApprovals {
 		r, ok := s.desk.NextRule(trial)
 		if !ok {
 			return "no rule covers its amount any more"

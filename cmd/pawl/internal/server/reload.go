@@ -175,9 +175,9 @@ func (p *process) invalidateStaleApprovals(ctx context.Context, current approver
 		return nil
 	}
 	scanStart := time.Now()
-	by := desk.Person{Caller: driver.Caller{Principal: "Pawl"}}
+	by := desk.User{Caller: driver.Caller{Principal: "Pawl"}}
 	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away",
-		func(approval desk.Yes) bool {
+		func(approval desk.Approval) bool {
 			return slices.ContainsFunc(p.replaced, func(r replacedApprovers) bool {
 				return r.approvers.losesEligibility(current, approval)
 			})

@@ -25,21 +25,22 @@ type Survey struct {
 
 // SurveyedRule is an approval rule together with its eligible approvers.
 type SurveyedRule struct {
-	Rule         string     `json:"rule"`
-	Kind         string     `json:"kind"`
-	UpTo         string     `json:"up_to,omitempty"`
-	Free         bool       `json:"free,omitempty"`
-	PerDay       int        `json:"per_day,omitempty"`
-	People       int        `json:"people"`
-	Role         string     `json:"role,omitempty"`
-	SelfApproval bool       `json:"self_approval,omitempty"`
-	OnlyAsker    bool       `json:"only_asker,omitempty"`
-	CanBeMet     bool       `json:"can_be_met"` // in at least one tenant
-	Answerers    []Answerer `json:"answerers"`
+	Rule         string             `json:"rule"`
+	Kind         string             `json:"kind"`
+	UpTo         string             `json:"up_to,omitempty"`
+	Free         bool               `json:"free,omitempty"`
+	PerDay       int                `json:"per_day,omitempty"`
+	People       int                `json:"people"`
+	Role         string             `json:"role,omitempty"`
+	SelfApproval bool               `json:"self_approval,omitempty"`
+	OnlyAsker    bool               `json:"only_asker,omitempty"`
+	CanBeMet     bool               `json:"can_be_met"` // in at least one tenant
+	Answerers    []EligibleApprover `json:"answerers"`
 }
 
-// Answerer describes a user, or a class of users, whose approval counts under a rule, and how they authenticate.
-type Answerer struct {
+// EligibleApprover describes a user, or a class of users, whose approval counts under a rule, and how they
+// authenticate.
+type EligibleApprover struct {
 	Person      string   `json:"person,omitempty"`        // empty for any group member, or any user of an application
 	Credential  string   `json:"credential,omitempty"`    // empty for a sign-in
 	SignIn      string   `json:"sign_in,omitempty"`       // an identity provider's issuer, or "proxy"
@@ -54,7 +55,7 @@ type surveyor struct {
 	desk       *desk.Desk
 	newSession func(service.Credential) *access.Session
 	auth       *authState
-	people     []desk.Listed
+	people     []desk.ListedUser
 	groups     map[string][]string // the groups that have each role
 	tenants    []string            // all tenants in the configuration, sorted
 	directOnly bool                // see Survey.DirectOnly
@@ -78,7 +79,7 @@ func (p *process) newSurveyor() surveyor {
 func (p *process) updateSurvey(realm string) {
 	s := p.newSurveyor()
 	found := Survey{Rules: []SurveyedRule{}, DirectOnly: s.directOnly, realm: realm}
-	rulings := p.desk().Rulings()
+	rulings := p.desk().ResolvedRules()
 	for _, r := range rulings {
 		surveyed, maxApprovals := s.surveyRule(r)
 		found.Rules = append(found.Rules, surveyed)
@@ -136,7 +137,7 @@ func fingerprint(parts ...any) string {
 
 // surveyRule finds the eligible approvers of r. maxApprovals is the largest number of approvals that one request can
 // collect in any tenant, capped at the number that r requires.
-func (s surveyor) surveyRule(r desk.Ruling) (_ SurveyedRule, maxApprovals int) {
+func (s surveyor) surveyRule(r desk.ResolvedRule) (_ SurveyedRule, maxApprovals int) {
 	surveyed := SurveyedRule{
 		Rule:         r.Text,
 		Kind:         r.Kind,
@@ -147,33 +148,34 @@ func (s surveyor) surveyRule(r desk.Ruling) (_ SurveyedRule, maxApprovals int) {
 		Role:         r.Role,
 		SelfApproval: r.SelfApproval,
 		OnlyAsker:    r.OnlyAsker,
-		Answerers:    []Answerer{},
+		Answerers:    []EligibleApprover{},
 	}
 	var paths []approvalPath
 	if !r.Free {
 		paths = s.findPaths(r)
 	}
 	for _, path := range paths {
-		surveyed.Answerers = append(surveyed.Answerers, path.Answerer)
+		surveyed.Answerers = append(surveyed.Answerers, path.EligibleApprover)
 	}
 	for _, tenant := range append([]string{anotherTenant}, s.tenants...) {
 		if maxApprovals == r.People {
 			break
 		}
-		trial := s.desk.Try(r, tenant)
+		trial := s.desk.Simulate(r, tenant)
 		for _, path := range paths {
 			// Keep using a path until its approvals stop counting, because it can represent many users.
-			for more := path.AnyTenant || slices.Contains(path.Tenants, tenant); more && trial.Yeses() < r.People; {
+			for more := path.AnyTenant || slices.Contains(path.Tenants, tenant); more &&
+				trial.ApprovalCount() < r.People; {
 				more = path.approve(trial, tenant)
 			}
 		}
-		maxApprovals = max(maxApprovals, trial.Yeses())
+		maxApprovals = max(maxApprovals, trial.ApprovalCount())
 	}
 	surveyed.CanBeMet = maxApprovals == r.People
 	return surveyed, maxApprovals
 }
 
-func unsatisfiableRuleWarning(r desk.Ruling, maxApprovals int) string {
+func unsatisfiableRuleWarning(r desk.ResolvedRule, maxApprovals int) string {
 	needs := "the approve permission for that kind"
 	if r.Role != "" {
 		needs = fmt.Sprintf("the role %q and %s", r.Role, needs)

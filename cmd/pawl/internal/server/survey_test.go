@@ -112,7 +112,7 @@ people: {nina: {tenant: hq, roles: [lead], answers_for: [a, b]}}`
 					id := reviewIn(post(p, appsToken, "/v1/approvals",
 						ask, fmt.Sprint(name, i), tenant, 5+100*i)).OperationID
 					counts := slices.Contains(approve(p, tokenOf(name), id).Approved, name)
-					listed := slices.ContainsFunc(rule.Answerers, func(a Answerer) bool {
+					listed := slices.ContainsFunc(rule.Answerers, func(a EligibleApprover) bool {
 						return a.Person == name && slices.Contains(a.Tenants, tenant)
 					})
 					if counts != listed {

@@ -20,7 +20,8 @@ func (a Address) database() string {
 	return path[strings.LastIndex(path, "/")+1:]
 }
 
-// dropCollections deletes the temporary MongoDB store of [Address.Beside]. location describes it for error messages.
+// dropCollections deletes the temporary MongoDB store of [Address.TempSibling]. location describes it for error
+// messages.
 func (a Address) dropCollections() (location string, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // clean up even after Ctrl-C
 	defer cancel()

@@ -123,7 +123,7 @@ func (a Address) open(ctx context.Context, mustExist bool, do func(driver.Store)
 		_ = s.Close() // the first error is more useful
 		return err
 	}
-	return rules.After("the command has done its work", s.Close())
+	return rules.WrapPartial("the command has done its work", s.Close())
 }
 
 func (a Address) postgresOptions(mustExist bool) *pgstore.Options {
@@ -137,9 +137,9 @@ func (a Address) postgresOptions(mustExist bool) *pgstore.Options {
 	return o
 }
 
-// Beside returns an unused address for a temporary store in the same directory or database as a. remove deletes that
-// store, and returns its location for error messages.
-func (a Address) Beside() (_ Address, remove func() (location string, err error), err error) {
+// TempSibling returns an unused address for a temporary store in the same directory or database as a. remove deletes
+// that store, and returns its location for error messages.
+func (a Address) TempSibling() (_ Address, remove func() (location string, err error), err error) {
 	if a.URL == "" {
 		dir, err := os.MkdirTemp(filepath.Dir(a.Path), "pawl-bench-")
 		if err != nil {

@@ -22,9 +22,9 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-// world is a store, a holder, and an MCP server with the tools write and credit, on synctest's fake clock. A credit of
-// up to 20 is auto-approved.
-type world struct {
+// fixture is a store, a holder, and an MCP server with the tools write and credit, on synctest's fake clock. A credit
+// of up to 20 is auto-approved.
+type fixture struct {
 	*testing.T
 	gate    *pawl.Gate
 	desk    *approvals.Desk
@@ -39,9 +39,9 @@ type world struct {
 	lists string // the names of the tools
 }
 
-func inWorld(t *testing.T, test func(*world)) {
+func withFixture(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, lists: `[{"name": "write"}, {"name": "credit"}]`}
+		w := &fixture{T: t, lists: `[{"name": "write"}, {"name": "credit"}]`}
 		config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
 		w.gate = must(pawl.New(t.Context(), must(memstore.New(nil)), config))
 		defer w.gate.Close()
@@ -65,7 +65,7 @@ func must[T any](v T, err error) T {
 }
 
 // setRules sets the rules for credits above the free limit.
-func (w *world) setRules(larger ...approvals.Rule) {
+func (w *fixture) setRules(larger ...approvals.Rule) {
 	w.desk = must(approvals.New(w.Context(), w.gate, append(larger,
 		approvals.Rule{Kind: "mcp.call", StartWithin: time.Hour},
 		approvals.Rule{Kind: "mcp.credit", UpTo: "20", Amount: "arguments.amount", Free: true},
@@ -73,7 +73,7 @@ func (w *world) setRules(larger ...approvals.Rule) {
 }
 
 // start stops the holder, if there is one, and starts another.
-func (w *world) start() {
+func (w *fixture) start() {
 	w.stop()
 	b := must(Local(w.Context(), w.gate, w.desk, w.options))
 	if w.wrap != nil {
@@ -83,7 +83,7 @@ func (w *world) start() {
 	w.holder.Start(w.serve)
 }
 
-func (w *world) stop() {
+func (w *fixture) stop() {
 	if w.holder != nil {
 		if err := w.holder.Close(); err != nil {
 			w.Error(err)
@@ -92,7 +92,7 @@ func (w *world) stop() {
 	}
 }
 
-func (w *world) serve(ctx context.Context, method string, params Object) (jsontext.Value, error) {
+func (w *fixture) serve(ctx context.Context, method string, params Object) (jsontext.Value, error) {
 	w.mu.Lock()
 	tool, lists := w.tool, w.lists
 	if method == "tools/call" {
@@ -109,13 +109,13 @@ func (w *world) serve(ctx context.Context, method string, params Object) (jsonte
 }
 
 // behave sets what the tools do. For nil, they succeed.
-func (w *world) behave(tool func(context.Context, Object) (jsontext.Value, error)) {
+func (w *fixture) behave(tool func(context.Context, Object) (jsontext.Value, error)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.tool = tool
 }
 
-func (w *world) respond(result jsontext.Value, err error) {
+func (w *fixture) respond(result jsontext.Value, err error) {
 	w.behave(func(context.Context, Object) (jsontext.Value, error) { return result, err })
 }
 
@@ -128,7 +128,7 @@ func toolError(s string) jsontext.Value {
 }
 
 // ran returns the arguments of the calls so far.
-func (w *world) ran() string {
+func (w *fixture) ran() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var all []string
@@ -139,7 +139,7 @@ func (w *world) ran() string {
 }
 
 // firstMeta returns the _meta of the first call that reached a tool.
-func (w *world) firstMeta() string {
+func (w *fixture) firstMeta() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return string(w.calls[0]["_meta"])
@@ -147,7 +147,7 @@ func (w *world) firstMeta() string {
 
 // pass advances the clock, and waits until the holder is idle. A sleep alone would race with the holder's timers for
 // the same instant.
-func (w *world) pass(d time.Duration) {
+func (w *fixture) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
@@ -160,15 +160,15 @@ type reply struct {
 	repeat           bool
 }
 
-func (w *world) send(ctx context.Context, c Call) reply {
+func (w *fixture) send(ctx context.Context, c Call) reply {
 	if w.holder == nil {
 		w.start()
 	}
 	time.Sleep(time.Millisecond) // the clock of a bubble stands still otherwise
 	c.Server = w.serve
 	result, err := w.holder.Call(ctx, c)
-	members := Members(result)
-	meta := Members(members["_meta"])
+	members := Fields(result)
+	meta := Fields(members["_meta"])
 	return reply{
 		result: members,
 		err:    err,
@@ -183,12 +183,12 @@ func paramsOf(tool, arguments string) Object {
 	return Object{"name": JSON(tool), "arguments": []byte(arguments)}
 }
 
-func (w *world) try(tool, arguments string) reply {
+func (w *fixture) try(tool, arguments string) reply {
 	return w.send(w.Context(), Call{Params: paramsOf(tool, arguments)})
 }
 
 // call makes a call, and asserts its status.
-func (w *world) call(status, tool, arguments string) reply {
+func (w *fixture) call(status, tool, arguments string) reply {
 	w.Helper()
 	r := w.try(tool, arguments)
 	if r.status != status {
@@ -198,7 +198,7 @@ func (w *world) call(status, tool, arguments string) reply {
 }
 
 // run makes a call that requires approval, lets Bob approve it, and calls again.
-func (w *world) run(status, tool, arguments string) reply {
+func (w *fixture) run(status, tool, arguments string) reply {
 	w.Helper()
 	w.approve(w.call("waiting", tool, arguments).id)
 	return w.call(status, tool, arguments)
@@ -210,7 +210,7 @@ func again(id, arguments string) string {
 }
 
 // bob returns an approver with additional permissions.
-func (w *world) bob(rights ...string) *access.Session {
+func (w *fixture) bob(rights ...string) *access.Session {
 	gates := must(access.New(w.Context(), w.gate, nil, pawl.Config{}, nil))
 	return gates.WithDesk(w.desk).As(access.Credential{
 		Name:   "bob",
@@ -219,28 +219,28 @@ func (w *world) bob(rights ...string) *access.Session {
 	})
 }
 
-func (w *world) review(id string) approvals.Review {
+func (w *fixture) review(id string) approvals.Review {
 	return must(w.bob(access.Audit).Review(w.Context(), id, nil))
 }
 
-func (w *world) answer(id string, yes bool, rights ...string) {
+func (w *fixture) answer(id string, yes bool, rights ...string) {
 	must(w.bob(rights...).Answer(w.Context(), api.Answer{Seen: w.review(id).Seen, Approve: &yes}))
 }
 
-func (w *world) approve(ids ...string) {
+func (w *fixture) approve(ids ...string) {
 	for _, id := range ids {
 		w.answer(id, true)
 	}
 }
 
-func (w *world) equal(what string, got, want any) {
+func (w *fixture) equal(what string, got, want any) {
 	w.Helper()
 	if got != want {
 		w.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }
 
-func (w *world) has(text string, parts ...string) {
+func (w *fixture) has(text string, parts ...string) {
 	w.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -249,7 +249,7 @@ func (w *world) has(text string, parts ...string) {
 	}
 }
 
-func (w *world) lacks(text string, parts ...string) {
+func (w *fixture) lacks(text string, parts ...string) {
 	w.Helper()
 	if slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) }) {
 		w.Errorf("none of %q must be in: %.2000s", parts, text)
