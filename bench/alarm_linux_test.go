@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // newAlarm returns a function that sleeps until a given time, for use by one goroutine. It avoids time.Sleep, which is
 // up to a millisecond late in an idle process.
 func newAlarm(tb testing.TB) func(until time.Time) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
-	check(tb, err)
+	must.Succeed(tb, err)
 	timer := os.NewFile(uintptr(fd), "timer")
 	tb.Cleanup(func() { _ = timer.Close() })
 	expirations := make([]byte, 8)

@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -27,7 +28,7 @@ func BenchmarkApprovals(b *testing.B) {
 			without, with := onEngine(b, server, engine, false), onEngine(b, server, engine, true)
 			_, err := approvals.New(b.Context(), with.Gate,
 				approvals.Rule{Kind: "a"}, approvals.Rule{Kind: "b"}, approvals.Rule{Kind: "c"})
-			check(b, err)
+			must.Succeed(b, err)
 			lines = append(lines, ratios(b, engine+", with a key", 80, without.Keyed(), with.Keyed(), 1, 64))
 			if engine == "PostgreSQL" {
 				lines = append(lines,
@@ -54,7 +55,7 @@ func ratios(b *testing.B, title string, passes int, base, subject *bench.Subject
 	for _, n := range callers {
 		results := make([]bench.Result, 2)
 		for range passes {
-			check(b, bench.Pass(b.Context(), []*bench.Subject{base, subject}, results, n, 60*time.Millisecond))
+			must.Succeed(b, bench.Pass(b.Context(), []*bench.Subject{base, subject}, results, n, 60*time.Millisecond))
 		}
 		median, low, high := against(results[1], results[0])
 		row += fmt.Sprintf(" **%.2f** (%.2f–%.2f) |", median, low, high)
@@ -91,7 +92,7 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int)
 		Kind:         bench.NewCredit().Kind(),
 		AnswerWithin: time.Microsecond + time.Duration(stage)*time.Hour,
 	})
-	check(b, err)
+	must.Succeed(b, err)
 	if _, err := desk.Ask(ctx, approvals.Request{
 		ID: "t", For: bench.Alice(), Intent: bench.NewCredit(),
 	}); !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrExpired) {
@@ -101,7 +102,7 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int)
 		SELECT %s, kind, identity_provider, tenant, principal, asked_at - n * %s, epoch, %d, stage_until, notice_at, notice_failed, record FROM %[2]s, c`
 	if file, ok := p.Gate.Store().(*sqlitestore.Store); ok {
 		for range n / 1000 { // a transaction has a time limit
-			check(b, file.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
+			must.Succeed(b, file.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
 				_, err := tx.ExecContext(ctx,
 					fmt.Sprintf(copies, 1000,
 						"pawl_requests", "randomblob(16)", "1000, answer_by", stage)+" WHERE pawl_requests.rowid = 1")

@@ -17,6 +17,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -46,11 +47,11 @@ func details() string {
 func connect(tb testing.TB, dsn string, statements ...string) *pgxpool.Pool {
 	tb.Helper()
 	db, err := pgxpool.New(tb.Context(), dsn)
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(db.Close)
 	for _, sql := range statements {
 		_, err := db.Exec(tb.Context(), sql)
-		check(tb, err)
+		must.Succeed(tb, err)
 	}
 	return db
 }
@@ -192,15 +193,15 @@ func twoGroupedStatements(tb testing.TB, dsn string) *bench.Subject {
 func twoStatementsOnSQLite(tb testing.TB) *bench.Subject {
 	db, err := sql.Open("sqlite",
 		filepath.Join(onDisk(tb), "byhand.db")+"?_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)")
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = db.Close() })
 	db.SetMaxOpenConns(1) // SQLite has one writer, and the others would get errors
 	_, err = db.ExecContext(tb.Context(), createOperations)
-	check(tb, err)
+	must.Succeed(tb, err)
 	insert, err := db.PrepareContext(tb.Context(), insertOperation)
-	check(tb, err)
+	must.Succeed(tb, err)
 	settle, err := db.PrepareContext(tb.Context(), settleOperation)
-	check(tb, err)
+	must.Succeed(tb, err)
 	return &bench.Subject{Name: "Two statements by hand", Do: func(ctx context.Context, n int) error {
 		_, err := insert.ExecContext(ctx, keyOf(n), "alice", "credit.create", details())
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/pgstore"
@@ -85,19 +86,12 @@ func onPostgres(tb testing.TB, dsn string, o pgstore.Options) *bench.Pawl {
 // on returns a gate on a store that was just opened.
 func on(tb testing.TB, s driver.Store, err error) *bench.Pawl {
 	tb.Helper()
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })
 	p, err := bench.New(tb.Context(), s)
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = p.Close() })
 	return p
-}
-
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }
 
 func inTransaction(tb testing.TB, dsn string) *bench.Subject {
@@ -183,7 +177,7 @@ func (g *group) measure(tb testing.TB, passes int, slice time.Duration) {
 			g.results = append(g.results, make([]bench.Result, len(g.subjects)))
 		}
 		for range passes {
-			check(tb, bench.Pass(tb.Context(), g.subjects, g.results[i], n, slice+time.Duration(n)*g.perCaller))
+			must.Succeed(tb, bench.Pass(tb.Context(), g.subjects, g.results[i], n, slice+time.Duration(n)*g.perCaller))
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -37,7 +38,7 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, filled fu
 		measure(b, "PostgreSQL", func(n int) *site {
 			dsn := server.Database(b)
 			s, err := pgstore.Open(b.Context(), dsn, &pgstore.Options{Logger: bench.Warnings()})
-			check(b, err)
+			must.Succeed(b, err)
 			return pagesOn(b, s, "pgx", dsn, n, strings.NewReplacer(
 				"@.", "pawl.",
 				"@id", "gen_random_uuid()",
@@ -51,7 +52,7 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, filled fu
 		measure(b, "SQLite", func(n int) *site {
 			path := filepath.Join(onDisk(b), "pawl.db")
 			s, err := sqlitestore.Open(b.Context(), path, nil)
-			check(b, err)
+			must.Succeed(b, err)
 			return pagesOn(b, s, "sqlite", path, n, strings.NewReplacer(
 				"@.", "pawl_",
 				"@id", "randomblob(16)",
@@ -104,28 +105,28 @@ func (payout) Kind() string { return "payout.send" }
 func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *strings.Replacer) *site {
 	b.Cleanup(func() { _ = s.Close() })
 	gate, err := pawl.New(b.Context(), s, &pawl.Config{Passive: true, Logger: bench.Warnings()})
-	check(b, err)
+	must.Succeed(b, err)
 	desk, err := approvals.New(b.Context(), gate, approvals.Rule{Kind: payout{}.Kind()})
-	check(b, err)
+	must.Succeed(b, err)
 	_, _ = desk.Ask(b.Context(), approvals.Request{
 		ID: "asked", For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{"1.00"},
 	})
 	api, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
-	check(b, err)
+	must.Succeed(b, err)
 	api.Stop() // it would check the store during the measurement
 	pages := &site{store: s, desk: desk}
 	pages.migrate = func() {
 		if engine == "sqlite" { // PostgreSQL maintains its indexes itself
-			check(b, sqlitestore.Migrate(b.Context(), dsn, nil))
+			must.Succeed(b, sqlitestore.Migrate(b.Context(), dsn, nil))
 		}
 	}
 	pages.fill = func(n int, statements string) {
 		db, err := sql.Open(engine, dsn)
-		check(b, err)
+		must.Succeed(b, err)
 		defer db.Close()
 		for statement := range strings.SplitSeq(dialect.Replace(statements), ";") {
 			_, err := db.ExecContext(b.Context(), strings.ReplaceAll(statement, "@n", fmt.Sprint(n)))
-			check(b, err)
+			must.Succeed(b, err)
 		}
 	}
 	pages.fillForPages(n) // a new gate would notice that the IDs are random
@@ -136,9 +137,9 @@ func pagesOn(b *testing.B, s driver.Store, engine, dsn string, n int, dialect *s
 			Limits: pawl.Limits{Tenants: r.URL.Query()["as"]},
 		}, nil
 	}})
-	check(b, err)
+	must.Succeed(b, err)
 	waiting, err := s.Operations(b.Context(), driver.Filter{Statuses: []driver.Status{driver.NeedsReconciliation}})
-	check(b, err)
+	must.Succeed(b, err)
 	ids := strings.NewReplacer(
 		"REQUEST", rules.GrantOperationID(s.Identity(), "acme", "asked").String(),
 		"OPERATION", waiting.Items[0].ID.String())
@@ -166,7 +167,7 @@ func (s *site) scanInProcess(b *testing.B) time.Duration {
 		scan := driver.Scan{Of: of, Limit: 100}
 		for left := 10_000; left > 0; {
 			rows, err := s.store.(driver.Scanner).Scan(b.Context(), scan)
-			check(b, err)
+			must.Succeed(b, err)
 			left -= len(rows)
 			scan.Cursor = rows[len(rows)-1].Cursor()
 			scan.Limit = min(left, 2000)

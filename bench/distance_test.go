@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -33,7 +34,7 @@ func distantLink(tb testing.TB, server *pgtest.Server) string {
 	const socket = ".s.PGSQL.5432"
 	folder, target := onDisk(tb), filepath.Join(socketDir(tb, server), socket)
 	listener, err := new(net.ListenConfig).Listen(tb.Context(), "unix", filepath.Join(folder, socket))
-	check(tb, err)
+	must.Succeed(tb, err)
 	sleep := newAlarm(tb)
 	responses := make(chan delayed, 4096)
 	var delivering, running sync.WaitGroup
@@ -107,9 +108,9 @@ func distant(tb testing.TB, server *pgtest.Server) *group {
 		var took [2][]time.Duration
 		for range 200 {
 			begun := time.Now()
-			check(tb, direct.Ping(tb.Context()))
+			must.Succeed(tb, direct.Ping(tb.Context()))
 			between := time.Now()
-			check(tb, far.Ping(tb.Context()))
+			must.Succeed(tb, far.Ping(tb.Context()))
 			took[0] = append(took[0], between.Sub(begun))
 			took[1] = append(took[1], time.Since(between))
 		}
@@ -170,7 +171,7 @@ func (a *arrivals) offer(tb testing.TB, s *bench.Subject, length time.Duration) 
 	}
 	close(idle)
 	callers.Wait()
-	check(tb, failures)
+	must.Succeed(tb, failures)
 	return took
 }
 

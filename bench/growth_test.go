@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/timings"
@@ -41,7 +42,7 @@ func rows(b *testing.B, server *pgtest.Server) []string {
 	for _, n := range []int{0, 1_000_000, 10_000_000} {
 		dsn := server.Database(b)
 		s := keyed(b, dsn, fmt.Sprintf("%d operations in the store", n), pgstore.Options{})
-		check(b, s.Do(b.Context(), -1))
+		must.Succeed(b, s.Do(b.Context(), -1))
 		fill(b, dsn, n)
 		subjects = append(subjects, s)
 	}
@@ -52,7 +53,7 @@ func rows(b *testing.B, server *pgtest.Server) []string {
 func fill(b *testing.B, dsn string, n int) {
 	progress("filling a store with %d operations", n)
 	var others string
-	check(b, connect(b, dsn).QueryRow(b.Context(), `SELECT string_agg(column_name, ', ') FROM information_schema.columns
+	must.Succeed(b, connect(b, dsn).QueryRow(b.Context(), `SELECT string_agg(column_name, ', ') FROM information_schema.columns
 		WHERE table_schema = 'pawl' AND table_name = 'operations' AND column_name NOT IN ('id', 'created_at')`).Scan(&others))
 	connect(b, dsn, fmt.Sprintf(`INSERT INTO pawl.operations (id, created_at, %s) SELECT gen_random_uuid(), created_at - n * interval '1 ms', %s
 		FROM (SELECT * FROM pawl.operations), generate_series(1, %d) AS n`, others, others, n), "VACUUM ANALYZE pawl.operations", "CHECKPOINT")
@@ -62,7 +63,7 @@ func fill(b *testing.B, dsn string, n int) {
 func oneGrant(b *testing.B, server *pgtest.Server) []string {
 	p := onPostgres(b, server.Database(b), pgstore.Options{})
 	granted := p.Granted()
-	check(b, granted.Prepare(b.Context(), 0, 1))
+	must.Succeed(b, granted.Prepare(b.Context(), 0, 1))
 	lines := compare(b, 10, &bench.Subject{Name: "One grant", Do: func(ctx context.Context, _ int) error {
 		return granted.Do(ctx, 0)
 	}})
@@ -76,10 +77,10 @@ func snapshot(b *testing.B, server *pgtest.Server) []string {
 	without, with := keyed(b, server.Database(b), "No open transaction", pgstore.Options{}),
 		keyed(b, dsn, "An open transaction", pgstore.Options{})
 	tx, err := connect(b, dsn).BeginTx(b.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
-	check(b, err)
+	must.Succeed(b, err)
 	defer func() { _ = tx.Rollback(context.WithoutCancel(b.Context())) }()
 	_, err = tx.Exec(b.Context(), "SELECT FROM pawl.operations")
-	check(b, err)
+	must.Succeed(b, err)
 	return compare(b, 100, without, with)
 }
 
@@ -98,8 +99,8 @@ func purge(b *testing.B, server *pgtest.Server) []string {
 		for minute := range 4 {
 			progress("%s, minute %d", name, minute+1)
 			r, rows := make([]bench.Result, 1), 0
-			check(b, bench.Pass(b.Context(), subjects, r, 64, 30*time.Second))
-			check(b, db.QueryRow(b.Context(), "SELECT count(*) FROM pawl.operations").Scan(&rows))
+			must.Succeed(b, bench.Pass(b.Context(), subjects, r, 64, 30*time.Second))
+			must.Succeed(b, db.QueryRow(b.Context(), "SELECT count(*) FROM pawl.operations").Scan(&rows))
 			lines = append(lines, fmt.Sprintf("| %s | %d | %.0f | %.1f ms | %d |",
 				name, minute+1, r[0].Rates[0], milliseconds(r[0], 0.99), rows))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 )
@@ -43,10 +44,10 @@ func instructions(tb testing.TB, server *pgtest.Server, pooled bool, subject fun
 		dsn = server.Pooler(tb, dsn, "default_pool_size = 1")
 	}
 	store, err := pgstore.Open(ctx, dsn, &pgstore.Options{Logger: silent()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	defer store.Close()
 	p, err := bench.NewWith(ctx, store, &pawl.Config{Logger: silent(), Passive: true}) // recovery would count too
-	check(tb, err)
+	must.Succeed(tb, err)
 	defer p.Close()
 
 	s, pid := subject(p), 0
@@ -55,20 +56,20 @@ func instructions(tb testing.TB, server *pgtest.Server, pooled bool, subject fun
 	}
 	for n := range warmUp + count {
 		if n == warmUp {
-			check(tb, store.InTx(ctx, zero))
+			must.Succeed(tb, store.InTx(ctx, zero))
 		}
-		check(tb, s.Do(ctx, n))
+		must.Succeed(tb, s.Do(ctx, n))
 	}
 	server.Exec(tb, "SELECT pg_terminate_backend($1, 60000)", pid)
 
 	text, err := os.ReadFile(filepath.Join(socketDir(tb, server), fmt.Sprint("count.", pid)))
-	check(tb, err)
+	must.Succeed(tb, err)
 	found := totals.FindSubmatch(text)
 	if found == nil {
 		tb.Fatalf("valgrind has no count for the session %d", pid)
 	}
 	total, err := strconv.ParseFloat(string(found[1]), 64)
-	check(tb, err)
+	must.Succeed(tb, err)
 	return total / count
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 type job struct {
@@ -33,11 +34,11 @@ func (job) Kind() string { return "credit" }
 func riverInsert(tb testing.TB, dsn string) *bench.Subject {
 	driver := riverpgxv5.New(connect(tb, dsn))
 	migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	_, err = migrator.Migrate(tb.Context(), rivermigrate.DirectionUp, nil)
-	check(tb, err)
+	must.Succeed(tb, err)
 	client, err := river.NewClient(driver, &river.Config{Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	once := &river.InsertOpts{UniqueOpts: river.UniqueOpts{ByArgs: true}}
 	return &bench.Subject{Do: func(ctx context.Context, n int) error {
 		_, err := client.Insert(ctx, job{keyOf(n), bench.NewCredit()}, once)
@@ -49,12 +50,12 @@ func riverInsert(tb testing.TB, dsn string) *bench.Subject {
 func dbosWorkflow(tb testing.TB, dsn string) *bench.Subject {
 	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()),
 		dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	workflow := func(ctx dbos.Context, _ bench.Credit) (string, error) {
 		return dbos.RunAsStep(ctx, func(context.Context) (string, error) { return callProvider(), nil })
 	}
 	dbos.RegisterWorkflow(root, workflow)
-	check(tb, dbos.Launch(root))
+	must.Succeed(tb, dbos.Launch(root))
 	tb.Cleanup(func() { _ = dbos.Shutdown(root, 10*time.Second) })
 	return &bench.Subject{Do: func(_ context.Context, n int) error {
 		handle, err := dbos.RunWorkflow(root, workflow, bench.NewCredit(), dbos.WithWorkflowID(keyOf(n)))

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -62,7 +63,7 @@ func newLoad(tb testing.TB, store driver.Store) *load {
 	var err error
 	l.gate, err = pawl.New(tb.Context(), store,
 		&pawl.Config{Logger: silent(), OnEvent: onEvent}, pawl.Handle(immediate{}))
-	check(tb, err)
+	must.Succeed(tb, err)
 	return l
 }
 
@@ -273,7 +274,7 @@ func (s *slowMemory) Report(ctx context.Context, r driver.Report) (bool, error) 
 func narrowLink(tb testing.TB, network, address, server string) string {
 	const perByte = time.Second / 500_000
 	listener, err := new(net.ListenConfig).Listen(tb.Context(), network, address)
-	check(tb, err)
+	must.Succeed(tb, err)
 	var link bottleneck
 	occupy := func(bytes int) { link.occupy(time.Duration(bytes) * perByte) }
 	var running sync.WaitGroup
@@ -302,7 +303,7 @@ func narrowLink(tb testing.TB, network, address, server string) string {
 // shareWriteLock is another program that takes SQLite's write lock for 90 ms, after each 10 ms without it.
 func shareWriteLock(tb testing.TB, path string) {
 	db, err := sql.Open("sqlite", path+"?_txlock=immediate")
-	check(tb, err)
+	must.Succeed(tb, err)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for wait.Sleep(tb.Context(), 100*time.Microsecond) {
@@ -317,6 +318,6 @@ func shareWriteLock(tb testing.TB, path string) {
 	})
 	tb.Cleanup(func() {
 		running.Wait()
-		check(tb, db.Close())
+		must.Succeed(tb, db.Close())
 	})
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // BenchmarkFreeToolCall calls a tool that does nothing, over standard input and output: directly, and through pawl mcp.
@@ -40,9 +42,9 @@ func BenchmarkFreeToolCall(b *testing.B) {
 			name, t[len(t)/2].Seconds()*1000, t[len(t)*99/100].Seconds()*1000))
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	check(b, err)
+	must.Succeed(b, err)
 	kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
-	check(b, err)
+	must.Succeed(b, err)
 	write(b, "mcp", append(lines, "", fmt.Sprintf("The proxy needed at most %.0f MB of memory.", kib*1024/1e6))...)
 }
 

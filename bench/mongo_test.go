@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/mongostore"
 )
 
@@ -37,7 +38,7 @@ func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	}
 	set.Whole().Insist(`{"fsync": 1}`)
 	var size struct{ Count, Size, StorageSize, TotalIndexSize int }
-	check(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
+	must.Succeed(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
 	write(b, "mongodb size", fmt.Sprintf(
 		"Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
 		size.Count, size.Size/size.Count, size.StorageSize/size.Count, size.TotalIndexSize/size.Count))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -30,14 +31,14 @@ func BenchmarkMove(b *testing.B) {
 store: sqlite:pawl.db
 credentials: {app: {token_file: unused.token, principal: app, rights: [execute]}}
 approvals: [{kind: refund, free: true}]`
-	check(b, os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
+	must.Succeed(b, os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
 	pawl("migrate")
 	pawl("ask", "ticket-1", "--for", "alice", "--kind", "refund", "--details", `{"amount":"5.00","currency":"USD"}`)
 	pawl("run", "--grant", "ticket-1", "--for", "alice", "--", "/bin/true")
 	path := filepath.Join(dir, "pawl.db")
 	copyAction(b, path, actions-1)
 	file, err := os.Stat(path)
-	check(b, err)
+	must.Succeed(b, err)
 
 	target := start(b).Database(b)
 	began := time.Now()
@@ -53,7 +54,7 @@ approvals: [{kind: refund, free: true}]`
 // copyAction adds n older copies of a SQLite store's only action, under random IDs.
 func copyAction(b *testing.B, path string, n int) {
 	db, err := sql.Open("sqlite", path+"?_pragma=journal_mode(OFF)&_pragma=synchronous(OFF)&_pragma=cache_size(-20000)")
-	check(b, err)
+	must.Succeed(b, err)
 	defer db.Close()
 	script := fmt.Sprintf(`CREATE TEMP TABLE copies AS
 		WITH RECURSIVE n(age) AS (SELECT %d UNION ALL SELECT age - 1 FROM n WHERE age > 1)
@@ -63,11 +64,11 @@ func copyAction(b *testing.B, path string, n int) {
 	} {
 		var others string
 		const query = "SELECT group_concat(name) FROM pragma_table_info(?) WHERE name NOT IN ('id', ?)"
-		check(b, db.QueryRowContext(b.Context(), query, table, created).Scan(&others))
+		must.Succeed(b, db.QueryRowContext(b.Context(), query, table, created).Scan(&others))
 		script += fmt.Sprintf(`CREATE TEMP TABLE original AS SELECT * FROM %[1]s;
 			INSERT INTO %[1]s (id, %[2]s, %[3]s) SELECT new_id, %[2]s - age, %[3]s FROM original, copies;
 			DROP TABLE original;`, table, created, others)
 	}
 	_, err = db.ExecContext(b.Context(), script+"PRAGMA journal_mode = WAL")
-	check(b, err)
+	must.Succeed(b, err)
 }

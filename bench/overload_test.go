@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/mongostore"
@@ -93,11 +94,11 @@ func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
 // load returns callers on a new store, and a function that closes it.
 func (t target) load(tb testing.TB) (*load, func()) {
 	store, err := t.open(tb)
-	check(tb, err)
+	must.Succeed(tb, err)
 	l := newLoad(tb, store)
 	return l, func() {
-		check(tb, l.gate.Close())
-		check(tb, store.Close())
+		must.Succeed(tb, l.gate.Close())
+		must.Succeed(tb, store.Close())
 	}
 }
 
@@ -140,7 +141,7 @@ func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
 	})
 	o.recovered = l.untilNormal(normalShare*o.capacity, normal, s.recovery)
 	l.running.Wait()
-	check(tb, l.gate.Close())
+	must.Succeed(tb, l.gate.Close())
 	o.uncalled = unfinished(tb, l.store)
 	return o
 }
@@ -156,7 +157,7 @@ func unfinished(tb testing.TB, store driver.Store) (n int) {
 		ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)
 		page, err := store.Operations(ctx, filter)
 		cancel()
-		check(tb, err)
+		must.Succeed(tb, err)
 		n += len(page.Items)
 		if page.Next == "" {
 			return n

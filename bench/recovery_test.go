@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/pgstore"
@@ -18,9 +19,9 @@ import (
 // the rate of complete operations with 64 callers, measured before and after.
 func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	s, err := pgstore.Open(tb.Context(), database(tb, server), &pgstore.Options{Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	progress("recovery of %d operations", count)
-	check(tb, bench.Each(tb.Context(), 0, count, func(ctx context.Context, n int) error {
+	must.Succeed(tb, bench.Each(tb.Context(), 0, count, func(ctx context.Context, n int) error {
 		use, alice := driver.Use{Name: keyOf(n)}, driver.Caller{Principal: "alice"}
 		_, _, err := s.Admit(ctx, driver.NewOperation{
 			StoreID: s.Identity().StoreID, ID: rules.OperationID(s.Identity().Secret, use, alice),
@@ -34,7 +35,7 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 		make([]bench.Result, 1)
 	reference := func() {
 		for range 5 {
-			check(tb, bench.Pass(tb.Context(), whole, results, 64, 200*time.Millisecond))
+			must.Succeed(tb, bench.Pass(tb.Context(), whole, results, 64, 200*time.Millisecond))
 		}
 	}
 	reference()
@@ -45,7 +46,7 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 			tb.Fatalf("recovery finished only %d operations", p.Calls())
 		}
 	}
-	check(tb, p.Close()) // waits for the last outcomes
+	must.Succeed(tb, p.Close()) // waits for the last outcomes
 	took := time.Since(start).Seconds()
 	reference()
 	rate, usual := float64(count)/took, bench.Quantile(results[0].Rates, 0.5)

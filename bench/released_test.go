@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -22,7 +23,7 @@ type slice func(callers int) float64
 func BenchmarkReleased(b *testing.B) {
 	server := start(b)
 	source, err := filepath.Abs("testdata/rates/main.go")
-	check(b, err)
+	must.Succeed(b, err)
 	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fourth), source, "released")
 	current := releasedtest.BuildProgram(b, releasedtest.Root(b), source, "current")
 	// continuing keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
@@ -91,11 +92,11 @@ func alternate(name string, base, subject slice) string {
 // copyStore copies a closed SQLite store, and returns to.
 func copyStore(b *testing.B, from, to string) string {
 	data, err := os.ReadFile(strings.TrimPrefix(from, "sqlite:"))
-	check(b, err)
+	must.Succeed(b, err)
 	file, err := os.OpenFile(strings.TrimPrefix(to, "sqlite:"), os.O_WRONLY|os.O_CREATE|os.O_SYNC, 0o600)
-	check(b, err)
+	must.Succeed(b, err)
 	_, err = file.Write(data)
-	check(b, errors.Join(err, file.Close()))
+	must.Succeed(b, errors.Join(err, file.Close()))
 	return to
 }
 
@@ -109,18 +110,18 @@ func startRates(b *testing.B, program, url, workload string) ratesProcess {
 	c := exec.CommandContext(context.WithoutCancel(b.Context()), program, url, workload)
 	c.Stderr = os.Stderr
 	input, err := c.StdinPipe()
-	check(b, err)
+	must.Succeed(b, err)
 	output, err := c.StdoutPipe()
-	check(b, err)
-	check(b, c.Start())
+	must.Succeed(b, err)
+	must.Succeed(b, c.Start())
 	return ratesProcess{
 		run: func(callers, actions int) (rate float64) {
 			_, err := fmt.Fprintln(input, callers, actions)
-			check(b, err)
+			must.Succeed(b, err)
 			_, err = fmt.Fscan(output, &rate)
-			check(b, err)
+			must.Succeed(b, err)
 			return rate
 		},
-		stop: func() { check(b, errors.Join(input.Close(), c.Wait())) },
+		stop: func() { must.Succeed(b, errors.Join(input.Close(), c.Wait())) },
 	}
 }

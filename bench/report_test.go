@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -19,13 +20,13 @@ const page = "../docs/internals/measurements.md"
 func write(tb testing.TB, name string, lines ...string) {
 	tb.Helper()
 	text, err := os.ReadFile(page)
-	check(tb, err)
+	must.Succeed(tb, err)
 	before, rest, found := strings.Cut(string(text), "<!-- "+name+" -->\n")
 	_, after, ended := strings.Cut(rest, "<!-- end -->\n")
 	if !found || !ended {
 		tb.Fatalf("%s has no part named %s", page, name)
 	}
-	check(tb, os.WriteFile(page, fmt.Appendf(nil, "%s<!-- %s -->\n%s\n<!-- end -->\n%s",
+	must.Succeed(tb, os.WriteFile(page, fmt.Appendf(nil, "%s<!-- %s -->\n%s\n<!-- end -->\n%s",
 		before, name, strings.Join(lines, "\n"), after), 0o644))
 }
 
@@ -54,14 +55,15 @@ func (g *group) section() []string {
 // machine says what was measured, and on what.
 func machine(tb testing.TB, s *pgtest.Server) string {
 	var postgres string
-	check(tb, connect(tb, s.DSN("postgres", "postgres")).QueryRow(tb.Context(), "SHOW server_version").Scan(&postgres))
+	must.Succeed(tb,
+		connect(tb, s.DSN("postgres", "postgres")).QueryRow(tb.Context(), "SHOW server_version").Scan(&postgres))
 	info, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
 	_, cpu, _ := strings.Cut(string(info), "model name\t: ")
 	cpu, _, _ = strings.Cut(cpu, "\n")
 	text := fmt.Sprintf("Measured on %s/%s, %d CPUs (%s), with %s, PostgreSQL %s",
 		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), cpu, runtime.Version(), postgres)
 	modules, err := os.ReadFile("go.mod")
-	check(tb, err)
+	must.Succeed(tb, err)
 	for line := range strings.Lines(string(modules)) {
 		// List this module's dependencies, except Pawl.
 		if f := strings.Fields(line); len(f) == 2 && f[1][0] == 'v' && f[1] != "v0.0.0" {
@@ -123,19 +125,19 @@ func costs(tb testing.TB, server *pgtest.Server) []string {
 		w := newWire(tb, socketDir(tb, server))
 		s := system.open(tb, pgtest.With(server.Database(tb), "", "host="+w.dir))
 		if s.Prepare != nil {
-			check(tb, s.Prepare(tb.Context(), 0, 2*count))
+			must.Succeed(tb, s.Prepare(tb.Context(), 0, 2*count))
 		}
 		var trips, commits, log [2]int64
 		for half := range 2 { // the first one is only a warm-up
 			trips[0] = w.trips.Load()
 			const sql = `SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint, ` +
 				`(pg_current_wal_insert_lsn() - '0/0')::bigint`
-			check(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[0], &log[0]))
+			must.Succeed(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[0], &log[0]))
 			for n := range count {
-				check(tb, s.Do(tb.Context(), half*count+n))
+				must.Succeed(tb, s.Do(tb.Context(), half*count+n))
 			}
 			trips[1] = w.trips.Load()
-			check(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[1], &log[1]))
+			must.Succeed(tb, db.QueryRow(tb.Context(), sql).Scan(&commits[1], &log[1]))
 		}
 		each := func(v [2]int64) float64 { return float64(v[1]-v[0]) / count }
 		lines = append(lines, fmt.Sprintf("| %s | %.0f | %.0f | %.1f kB | %s |",

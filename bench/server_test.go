@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -37,7 +38,7 @@ func start(tb testing.TB) *pgtest.Server {
 func socketDir(tb testing.TB, s *pgtest.Server) string {
 	tb.Helper()
 	config, err := pgx.ParseConfig(s.DSN("postgres", "postgres"))
-	check(tb, err)
+	must.Succeed(tb, err)
 	return config.Host
 }
 
@@ -48,7 +49,7 @@ func onDisk(tb testing.TB) string {
 	if err == nil {
 		err = os.Chmod(dir, 0o755)
 	}
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
 }
@@ -64,7 +65,7 @@ func newWire(tb testing.TB, server string) *wire {
 	const socket = ".s.PGSQL.5432"
 	w := &wire{dir: onDisk(tb)}
 	listener, err := new(net.ListenConfig).Listen(tb.Context(), "unix", filepath.Join(w.dir, socket))
-	check(tb, err)
+	must.Succeed(tb, err)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -58,17 +59,17 @@ func uploads(b *testing.B, shop string) (megabytes float64, elapsed time.Duratio
 	server := exec.CommandContext(b.Context(), shop, "serve")
 	server.Stderr = os.Stderr
 	input, err := server.StdinPipe()
-	check(b, err)
+	must.Succeed(b, err)
 	output, err := server.StdoutPipe()
-	check(b, err)
-	check(b, server.Start())
+	must.Succeed(b, err)
+	must.Succeed(b, server.Start())
 	defer func() {
-		check(b, input.Close())
-		check(b, server.Wait())
+		must.Succeed(b, input.Close())
+		must.Succeed(b, server.Wait())
 	}()
 	var url string
 	_, err = fmt.Fscanln(output, &url)
-	check(b, err)
+	must.Succeed(b, err)
 
 	body := bytes.Repeat([]byte("x"), 50e6)
 	start := time.Now()
@@ -84,9 +85,9 @@ func uploads(b *testing.B, shop string) (megabytes float64, elapsed time.Duratio
 	elapsed = time.Since(start)
 
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", server.Process.Pid))
-	check(b, err)
+	must.Succeed(b, err)
 	kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
-	check(b, err)
+	must.Succeed(b, err)
 	return kib * 1024 / 1e6, elapsed
 }
 

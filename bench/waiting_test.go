@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/service"
@@ -41,7 +42,7 @@ type askedKey struct{}
 
 func openStore(tb testing.TB, dsn string) *pgstore.Store {
 	s, err := pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })
 	return s
 }
@@ -54,10 +55,10 @@ func newApprovalInstance(tb testing.TB, s driver.Store) approvalInstance {
 	}
 	gate, err := pawl.New(tb.Context(), s,
 		&pawl.Config{Logger: bench.Warnings(), OnEvent: onEvent}, pawl.Handle(billing{}))
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = gate.Close() })
 	desk, err := approvals.New(tb.Context(), gate, approvals.Rule{Kind: bench.NewCredit().Kind()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	return approvalInstance{gate: gate, desk: desk}
 }
 
@@ -104,7 +105,7 @@ func askAnswerRun(tb testing.TB, dsn string) *bench.Subject {
 func dbosMessages(tb testing.TB, dsn string) *bench.Subject {
 	config := dbos.Config{AppName: "bench", SystemDBPool: connect(tb, dsn), Logger: bench.Warnings()}
 	root, err := dbos.NewContext(context.WithoutCancel(tb.Context()), config)
-	check(tb, err)
+	must.Succeed(tb, err)
 	workflow := func(ctx dbos.Context, _ bench.Credit) (string, error) {
 		answer, err := dbos.Recv[string](ctx, "answer", time.Minute)
 		if err != nil || answer != "yes" {
@@ -113,7 +114,7 @@ func dbosMessages(tb testing.TB, dsn string) *bench.Subject {
 		return dbos.RunAsStep(ctx, func(context.Context) (string, error) { return callProvider(), nil })
 	}
 	dbos.RegisterWorkflow(root, workflow)
-	check(tb, dbos.Launch(root))
+	must.Succeed(tb, dbos.Launch(root))
 	tb.Cleanup(func() { _ = dbos.Shutdown(root, 10*time.Second) })
 	return &bench.Subject{Name: "DBOS Transact, with a message", Do: func(_ context.Context, n int) error {
 		handle, err := dbos.RunWorkflow(root, workflow, creditOf(n), dbos.WithWorkflowID(keyOf(n)))
@@ -142,14 +143,14 @@ func BenchmarkAskAnswerRun(b *testing.B) {
 	const passes = 15
 	g := askingGroup(b, start(b))
 	for _, s := range g.subjects { // as in a server that has run for a while, with its connections
-		check(b, bench.Each(b.Context(), -1000, 0, s.Do))
+		must.Succeed(b, bench.Each(b.Context(), -1000, 0, s.Do))
 	}
 	for _, n := range callers() {
 		progress("ask, answer, run, callers: %d", n)
 		slice := 200*time.Millisecond + time.Duration(n)*2*time.Millisecond // longer than most operations take
 		results := make([]bench.Result, len(g.subjects))
 		for range passes {
-			check(b, bench.Pass(b.Context(), g.subjects, results, n, slice))
+			must.Succeed(b, bench.Pass(b.Context(), g.subjects, results, n, slice))
 		}
 		g.results = append(g.results, results)
 	}
@@ -199,12 +200,12 @@ func overHTTP(tb testing.TB, s *pgstore.Store) askFunc {
 	tokens := service.Tokens{service.HashToken(token): {Rights: []service.Right{service.Execute, service.OnBehalf}}}
 	api, err := service.New(tb.Context(), o.gate, tokens.Authenticate,
 		&service.Options{Approvals: o.desk, Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	server := httptest.NewServer(api)
 	tb.Cleanup(server.Close)
 	tb.Cleanup(api.Stop)
 	c, err := client.Open(server.URL, token, &client.Options{Logger: bench.Warnings()})
-	check(tb, err)
+	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = c.Close() })
 	return c.Ask
 }
@@ -218,7 +219,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 		dsn = server.Pooler(tb, dsn)
 	}
 	config, err := pgx.ParseConfig(dsn)
-	check(tb, err)
+	must.Succeed(tb, err)
 	w := newWire(tb, config.Host)
 	dsn = pgtest.With(dsn, "", "host="+w.dir)
 	instances := []askFunc{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
@@ -251,7 +252,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 			}
 		}
 		stored, _, err = third.gate.Store().(driver.Approver).CountWaiting(ctx)
-		check(tb, err)
+		must.Succeed(tb, err)
 	}
 	waiting := perSecond(way.period)
 
@@ -260,7 +261,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 	var hearing sync.WaitGroup
 	for n := range answers {
 		time.Sleep(rand.N(50 * time.Millisecond))
-		check(tb, third.approve(ctx, n))
+		must.Succeed(tb, third.approve(ctx, n))
 		approved := time.Now()
 		hearing.Go(func() {
 			failures[n] = <-results[n]
@@ -272,7 +273,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 		})
 	}
 	hearing.Wait()
-	check(tb, errors.Join(failures...))
+	must.Succeed(tb, errors.Join(failures...))
 	return fmt.Sprintf("| %s | %.0f | %.0f | %.2f s | %.2f s |",
 		way.name, idle, waiting, bench.Quantile(heard, 0.5).Seconds(), bench.Quantile(heard, 1).Seconds())
 }
@@ -281,7 +282,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 func TestApprovalSubjectsRun(t *testing.T) {
 	server := start(t)
 	for _, s := range askingGroup(t, server).subjects {
-		check(t, bench.Each(t.Context(), 0, 4, s.Do))
+		must.Succeed(t, bench.Each(t.Context(), 0, 4, s.Do))
 	}
 }
 

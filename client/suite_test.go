@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
@@ -337,7 +338,7 @@ func testRequests(t *testing.T, w *world, g gate) {
 		{"a key that isn't UTF-8", "\xff", alice, credit{"A", "1.00"}, pawl.ErrInvalid, pawl.ErrInvalid, none},
 		{"an intent that isn't UTF-8", "k5", alice, credit{"\xff", "1.00"}, pawl.ErrInvalid, pawl.ErrInvalid, none},
 		{"a nil intent", "k6", alice, (*credit)(nil), pawl.ErrInvalid, pawl.ErrInvalid, none},
-		{"no handler", "k7", alice, must(pawl.NewIntent("mail.send", []byte(`{}`))), pawl.ErrRefused, pawl.ErrNotFound, none},
+		{"no handler", "k7", alice, must.Value(pawl.NewIntent("mail.send", []byte(`{}`))), pawl.ErrRefused, pawl.ErrNotFound, none},
 	} {
 		r := pawl.Request{Under: pawl.Key(c.key), Caller: c.caller, Intent: c.intent}
 		op, err := g.Execute(t.Context(), r)
@@ -366,13 +367,6 @@ func testRequests(t *testing.T, w *world, g gate) {
 	compare(t, "Get without an ID", none, err, none, pawl.ErrInvalid)
 	_, err = g.Execute(t.Context(), pawl.Request{Caller: alice})
 	compare(t, "Execute under nothing", none, err, none, pawl.ErrInvalid)
-}
-
-func must(i pawl.Intent, err error) pawl.Intent {
-	if err != nil {
-		panic(err)
-	}
-	return i
 }
 
 func testGrants(t *testing.T, w *world, g gate) {

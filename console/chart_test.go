@@ -17,7 +17,7 @@ func TestChartHasRoundLabelsAndCountsEverything(t *testing.T) {
 		40 * time.Hour: "12 Mar 13 Mar 14 Mar",
 	} {
 		c := newEvenChart(now.Add(-length), now, zone)
-		c.fill("", map[string][]time.Time{"": slices.Repeat([]time.Time{now.Add(-length), now}, 37)}, []tab{{}})
+		c.fill("", map[string][]time.Time{"": slices.Repeat([]time.Time{now.Add(-length), now}, 37)}, []chartSeries{{}})
 		var labels []string
 		for _, col := range c.Columns {
 			if col.OnAxis {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // The values in this file are the ones that older versions store. If a test fails, change the code, not the value.
@@ -30,13 +31,13 @@ func TestFormatOfIntent(t *testing.T) {
 		return sha256.Sum256([]byte(strings.Join(parts, "\n")))
 	}
 	got, err := intentOf(fingerprint, "POST", "/orders/\xff?secret=1", []byte("book"))
-	must(t, err)
+	must.Succeed(t, err)
 	formattest.Frozen(t, got.Kind, "http.request")
 	formattest.Frozen(t, got.Details,
 		`{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
 
 	got, err = intentOf(fingerprint, "PUT", "/"+strings.Repeat("x", 2000), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	_, shown, _ := strings.Cut(got.Details, ",")
 	formattest.Frozen(t, shown, `"request":"PUT /`+strings.Repeat("x", 995)+`"}`)
 }
@@ -69,7 +70,7 @@ func TestFormatOfResponse(t *testing.T) {
 
 func TestFormatOfFingerprints(t *testing.T) {
 	parsed := func(r *http.Request) {
-		must(t, r.ParseMultipartForm(1<<20))
+		must.Succeed(t, r.ParseMultipartForm(1<<20))
 		r.Body = http.NoBody
 	}
 	for want, edits := range map[string][]edit{
@@ -83,7 +84,7 @@ func TestFormatOfFingerprints(t *testing.T) {
 			e(r)
 		}
 		sum, err := Canonical(r)
-		must(t, err)
+		must.Succeed(t, err)
 		name, hash := sum[:len(sum)-sha256.Size], sum[len(sum)-sha256.Size:]
 		formattest.Frozen(t, fmt.Sprintf("%s%x", name, hash), want)
 	}

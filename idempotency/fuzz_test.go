@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // FuzzKey checks that every valid key can be sent in quotes, and that only its plain and quoted forms select it.
@@ -50,7 +51,7 @@ func FuzzFingerprint(f *testing.F) {
 			r := &http.Request{Header: http.Header{}}
 			body(r)
 			sum, err := Canonical(r)
-			must(t, err)
+			must.Succeed(t, err)
 			return string(sum)
 		}
 		want := func(equal bool, why string, first, second edit) {
@@ -70,7 +71,7 @@ func FuzzFingerprint(f *testing.F) {
 			return
 		}
 		var respaced bytes.Buffer
-		must(t, json.Indent(&respaced, []byte(a), "", ""))
+		must.Succeed(t, json.Indent(&respaced, []byte(a), "", ""))
 		want(true, "white space", asJSON(a), asJSON(respaced.String()))
 		want(true, "field order", asJSON(`{"a":`+a+`,"b":`+b+`}`), asJSON(`{"b":`+b+`,"a":`+a+`}`))
 		var x, y any

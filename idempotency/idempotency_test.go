@@ -20,16 +20,10 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/pawltest"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func user(r *http.Request) pawl.Caller {
 	return pawl.Caller{Principal: r.Header.Get("User"), Generation: r.Header.Get("Session")}
@@ -37,15 +31,15 @@ func user(r *http.Request) pawl.Caller {
 
 func memory(t *testing.T) driver.Store {
 	store, err := memstore.New(nil)
-	must(t, err)
+	must.Succeed(t, err)
 	return store
 }
 
 // gateOn returns a gate without strict names.
 func gateOn(t *testing.T, store driver.Store) *pawl.Gate {
 	gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	t.Cleanup(func() { must(t, gate.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, gate.Close()) })
 	return gate
 }
 
@@ -97,7 +91,7 @@ func (o *route) want(t *testing.T, want string, runs int32, edits ...edit) (p Pr
 	w := o.post(edits...)
 	text := w.Body.String()
 	if w.Header().Get("Content-Type") == "application/problem+json" {
-		must(t, json.Unmarshal(w.Body.Bytes(), &p))
+		must.Succeed(t, json.Unmarshal(w.Body.Bytes(), &p))
 		text = p.Title
 		page, err := os.ReadFile("../docs/reference/middleware.md")
 		if err != nil || !strings.Contains(string(page), fmt.Sprintf("### %s\n\n**%d", p.Title, w.Code)) {
@@ -222,7 +216,7 @@ func TestHandlerNeverRunsAgainAfterPanic(t *testing.T) {
 		}
 		_, err := admin.Resolve(t.Context(), gate.Store(), p.OperationID,
 			admin.Resolution{Succeeded: succeeded, Result: "order 1", By: "bob", Reason: "looked", MayStillRun: true})
-		must(t, err)
+		must.Succeed(t, err)
 		o.want(t, want, 1)
 	}
 }
@@ -245,7 +239,7 @@ func TestErasedResponseReturns410(t *testing.T) {
 	store := memory(t)
 	o := newRoute(New(gateOn(t, store), user, nil), created)
 	o.post()
-	must(t, admin.Erase(t.Context(), store, o.id))
+	must.Succeed(t, admin.Erase(t.Context(), store, o.id))
 	o.want(t, "410 response not kept", 1)
 	o.want(t, "422 key reused", 1, method("PUT"))
 }
@@ -254,13 +248,13 @@ func TestErasedResponseReturns410(t *testing.T) {
 func TestKeysExpireAfterTheirRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory(t)
-		must(t, admin.RetainKeys(t.Context(), store, "http.request", 24*time.Hour))
+		must.Succeed(t, admin.RetainKeys(t.Context(), store, "http.request", 24*time.Hour))
 		o := newRoute(New(gateOn(t, store), user, nil), created)
 		o.post()
 		for _, wantRuns := range []int32{1, 2} {
 			time.Sleep(13 * time.Hour)
 			_, err := admin.Purge(t.Context(), store)
-			must(t, err)
+			must.Succeed(t, err)
 			if w := o.post(); w.Code != http.StatusCreated || o.runs.Load() != wantRuns {
 				t.Errorf("got the status %d after %d runs, want %d runs", w.Code, o.runs.Load(), wantRuns)
 			}
@@ -305,7 +299,7 @@ func TestStoredFormatIsUnchanged(t *testing.T) {
 	})
 	o.post()
 	op, err := gate.Get(t.Context(), o.id, pawl.Caller{Principal: "alice"})
-	must(t, err)
+	must.Succeed(t, err)
 	const want = `http.request {"fingerprint":"b58ea977866fd4d8eb0deb4b0ec3cc781dd4140bb5f5124e21e9d91bdebcece9",` +
 		`"request":"POST /orders"}` +
 		" HTTP 201\nset\t\"Location\"\t\"/orders/1\"\n\n\nbook"

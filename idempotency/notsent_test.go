@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 	"github.com/pawl-go/pawl/memstore"
@@ -166,7 +167,7 @@ func notSentOn(t *testing.T, a, b driver.Store) {
 	recoverAfter := func(d time.Duration) {
 		gate := gateOn(t, shiftedClockStore{Store: b, by: d})
 		New(gate, user, nil)
-		must(t, gate.Recover(t.Context()))
+		must.Succeed(t, gate.Recover(t.Context()))
 	}
 	refusing := newRoute(onA, notNowHandler)
 	refusing.want(t, notNowResponse, 1, key("returns"))
@@ -207,8 +208,8 @@ func TestNotSentOnMongoDB(t *testing.T) {
 		t.Skip("starts MongoDB; set PAWL_LONG=1")
 	}
 	store, err := mongostore.Open(t.Context(), mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members...), nil)
-	must(t, err)
-	t.Cleanup(func() { must(t, store.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	notSentOn(t, store, store)
 }
 
@@ -228,7 +229,7 @@ func TestDueAfterRetryAfter(t *testing.T) {
 func TestTimeoutDoesNotShortenCallWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := memstore.New(&memstore.Options{Timings: timings.Timings{CallWindow: 30 * time.Minute}})
-		must(t, err)
+		must.Succeed(t, err)
 		once := New(gateOn(t, store), user, &Options{Timeout: time.Second})
 		for _, name := range []string{"in time", "late"} {
 			newRoute(once, notNowHandler).want(t, notNowResponse, 1, key(name))
@@ -250,8 +251,8 @@ func activeGate(t *testing.T, store driver.Store, alarms *atomic.Int32) *pawl.Ga
 			}
 		},
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, gate.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, gate.Close()) })
 	return gate
 }
 
@@ -270,7 +271,7 @@ func TestMissingRetryIsNotEscalated(t *testing.T) {
 				o.want(t, notNowResponse, 1)
 				for passed := time.Duration(0); passed < 11*time.Minute; passed += 5 * time.Second {
 					facts, err := store.Check(t.Context())
-					must(t, err)
+					must.Succeed(t, err)
 					if facts.Waiting > 0 || facts.Stalled > 0 && (!passive || passed > 2*time.Minute) {
 						t.Fatalf("after %v: %+v", passed, facts)
 					}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // wire returns the bytes that a real server sends, without the date. Outer middleware sets a few per-request headers.
@@ -29,12 +31,12 @@ func wire(t *testing.T, h http.Handler, request string) string {
 	}))
 	defer server.Close()
 	conn, err := net.Dial("tcp", server.Listener.Addr().String())
-	must(t, err)
+	must.Succeed(t, err)
 	defer conn.Close()
 	fmt.Fprint(conn, "POST /orders?secret=1 HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n"+
 		"User: alice\r\nIdempotency-Key: k\r\nContent-Length: 4\r\n\r\nbook")
 	all, err := io.ReadAll(conn)
-	must(t, err)
+	must.Succeed(t, err)
 	return regexp.MustCompile(`Date: .*\n`).ReplaceAllString(string(all), "")
 }
 

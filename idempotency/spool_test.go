@@ -15,6 +15,7 @@ import (
 	"testing/iotest"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/pawltest"
 )
 
@@ -26,7 +27,7 @@ func useTempDir(t *testing.T, folder string) {
 // filesIn counts the files in a directory. On Linux, it also counts open files that were unlinked.
 func filesIn(t *testing.T, folder string) (named, open int) {
 	entries, err := os.ReadDir(folder)
-	must(t, err)
+	must.Succeed(t, err)
 	descriptors, _ := filepath.Glob("/proc/self/fd/*")
 	for _, descriptor := range descriptors {
 		if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, folder) {
@@ -47,9 +48,9 @@ func TestSpoolPreservesBodyWithBoundedMemory(t *testing.T) {
 		want := noise(size)
 		for _, expected := range []int64{-1, 1, int64(size), 1 << 50} {
 			var s spool
-			must(t, s.readFrom(iotest.DataErrReader(bytes.NewReader(want)), expected))
+			must.Succeed(t, s.readFrom(iotest.DataErrReader(bytes.NewReader(want)), expected))
 			got, err := io.ReadAll(s.reader())
-			must(t, err)
+			must.Succeed(t, err)
 			if !bytes.Equal(got, want) || s.size() != int64(size) {
 				t.Errorf("of %d bytes, announced as %d, %d came back, or other ones", size, expected, len(got))
 			}
@@ -67,14 +68,14 @@ func TestDiskFailsMidway(t *testing.T) {
 	want := noise(4 * maxInMemory)
 	fail := readerFunc(func([]byte) (int, error) {
 		path := filepath.Join(t.TempDir(), "full")
-		must(t, os.WriteFile(path, want[:s.inFile], 0o600))
+		must.Succeed(t, os.WriteFile(path, want[:s.inFile], 0o600))
 		readOnly, err := os.Open(path)
-		must(t, err)
+		must.Succeed(t, err)
 		s.close()
 		s.file = readOnly
 		return 0, io.EOF
 	})
-	must(t, s.readFrom(
+	must.Succeed(t, s.readFrom(
 		io.MultiReader(bytes.NewReader(want[:len(want)/2]), fail, bytes.NewReader(want[len(want)/2:])), -1))
 	got, err := io.ReadAll(s.reader())
 	if err != nil || !bytes.Equal(got, want) || s.inFile == 0 || s.fileErr == nil {
@@ -104,7 +105,7 @@ func TestNoFileIsLeft(t *testing.T) {
 	folder := t.TempDir()
 	useTempDir(t, folder)
 	large := upload("y", "a.txt", strings.Repeat("x", 2<<20))
-	parse := func(r *http.Request) { must(t, r.ParseMultipartForm(0)) }
+	parse := func(r *http.Request) { must.Succeed(t, r.ParseMultipartForm(0)) }
 	byForm := func(r *http.Request) ([]byte, error) { return nil, r.ParseMultipartForm(0) }
 	once := New(gateOn(t, memory(t)), user, &Options{MaxBody: 3 << 20, Hooks: &Hooks{Fingerprint: byForm}})
 	parses := newRoute(once, func(w http.ResponseWriter, r *http.Request) {

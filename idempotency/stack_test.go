@@ -16,6 +16,8 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // This file tests the middleware together with net/http, routers, and other middleware.
@@ -76,7 +78,7 @@ func TestFormWasParsed(t *testing.T) {
 	parse := func(r *http.Request) { r.FormValue("token") } // as a check against CSRF does
 	restore := func(r *http.Request) {
 		all, err := io.ReadAll(r.Body)
-		must(t, err)
+		must.Succeed(t, err)
 		r.Body = io.NopCloser(bytes.NewReader(all))
 		parse(r)
 		r.Body = io.NopCloser(bytes.NewReader(all))
@@ -119,7 +121,7 @@ func TestConsumedBodyIsReportedAsMisconfigured(t *testing.T) {
 			upload("x", "a.txt", "book")(r)
 			r.ContentLength = -1
 			_, err := r.MultipartReader()
-			must(t, err)
+			must.Succeed(t, err)
 			_, _ = io.Copy(io.Discard, r.Body)
 		},
 	} {
@@ -159,7 +161,7 @@ func TestInsideGzip(t *testing.T) {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Content-Encoding") == "gzip" {
 				unzipped, err := gzip.NewReader(r.Body)
-				must(t, err)
+				must.Succeed(t, err)
 				r.Body = unzipped
 				c := compressing{ResponseWriter: w, zip: gzip.NewWriter(w)}
 				defer c.zip.Close()
@@ -175,7 +177,7 @@ func TestInsideGzip(t *testing.T) {
 		var b bytes.Buffer
 		zip := gzip.NewWriter(&b)
 		fmt.Fprint(zip, text)
-		must(t, zip.Close())
+		must.Succeed(t, zip.Close())
 		return func(r *http.Request) {
 			typed("text/plain", b.String())(r)
 			r.Header.Set("Content-Encoding", "gzip")
@@ -239,7 +241,7 @@ func dial(t *testing.T, h http.Handler) (net.Conn, *bufio.Reader) {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	conn, err := net.Dial("tcp", server.Listener.Addr().String())
-	must(t, err)
+	must.Succeed(t, err)
 	context.AfterFunc(t.Context(), func() { _ = conn.Close() })
 	return conn, bufio.NewReader(conn)
 }
@@ -247,7 +249,7 @@ func dial(t *testing.T, h http.Handler) (net.Conn, *bufio.Reader) {
 func wantResponse(t *testing.T, from *bufio.Reader, status int, text string) {
 	t.Helper()
 	response, err := http.ReadResponse(from, nil)
-	must(t, err)
+	must.Succeed(t, err)
 	got, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != status || !strings.Contains(string(got), text) {
 		t.Errorf("got %d %q, want %d %q: %v", response.StatusCode, got, status, text, err)
@@ -303,7 +305,7 @@ func TestFlushReachesTheClient(t *testing.T) {
 		if try == 0 {
 			close(read)
 		}
-		must(t, err)
+		must.Succeed(t, err)
 		text, err := io.ReadAll(response.Body)
 		got := fmt.Sprint(string(text), response.Header["Content-Type"], response.Trailer)
 		if err != nil || got != "<html>[] map[Late:[1]]" || o.runs.Load() != 1 {

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -33,8 +34,8 @@ type database struct {
 func open(t *testing.T, address string) database {
 	if strings.HasSuffix(address, ".db") {
 		store, err := sqlitestore.Open(t.Context(), address, nil)
-		must(t, err)
-		t.Cleanup(func() { must(t, store.Close()) })
+		must.Succeed(t, err)
+		t.Cleanup(func() { must.Succeed(t, store.Close()) })
 		return database{
 			store, InTx[*sqlitestore.Tx](gateOn(t, store), user, nil),
 			func(r *http.Request, sql string) error {
@@ -46,8 +47,8 @@ func open(t *testing.T, address string) database {
 		}
 	}
 	store, err := pgstore.Open(t.Context(), address, &pgstore.Options{Logger: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	t.Cleanup(func() { must(t, store.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	return database{store, InTx[pgx.Tx](gateOn(t, store), user, nil), func(r *http.Request, sql string) error {
 		_, err := Tx[pgx.Tx](r.Context()).Exec(r.Context(), sql)
 		return err
@@ -70,7 +71,7 @@ func (db database) wantOneOrder(t *testing.T, name string) {
 	t.Helper()
 	newRoute(db.inTx, func(w http.ResponseWriter, r *http.Request) {
 		var n int
-		must(t, db.number(r, "SELECT count(*) FROM orders WHERE name = '"+name+"'", &n))
+		must.Succeed(t, db.number(r, "SELECT count(*) FROM orders WHERE name = '"+name+"'", &n))
 		fmt.Fprint(w, "orders: ", n)
 	}).want(t, "200 orders: 1", 1, key("count "+name))
 }
@@ -84,7 +85,7 @@ func TestMiddlewareWorksOnPostgres(t *testing.T) {
 func onDatabase(t *testing.T, address string) {
 	db := open(t, address)
 	newRoute(db.inTx, func(w http.ResponseWriter, r *http.Request) {
-		must(t, db.exec(r, "CREATE TABLE orders (name text)"))
+		must.Succeed(t, db.exec(r, "CREATE TABLE orders (name text)"))
 		created(w, r)
 	}).want(t, first, 1)
 	t.Run("rollback", func(t *testing.T) { rollback(t, db) })
@@ -222,8 +223,8 @@ func TestDyingProcess(t *testing.T) {
 func TestSlowTransactionRollsBackWith503(t *testing.T) {
 	store, err := sqlitestore.Open(t.Context(), filepath.Join(t.TempDir(), "pawl.db"),
 		&sqlitestore.Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
-	must(t, err)
-	t.Cleanup(func() { must(t, store.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	inTx := InTx[*sqlitestore.Tx](gateOn(t, store), user, nil)
 	second := newRoute(inTx, created)
 	newRoute(inTx, func(w http.ResponseWriter, r *http.Request) {

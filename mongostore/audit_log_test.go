@@ -7,6 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -14,18 +15,18 @@ import (
 func noChangeWithoutEntry(t *testing.T, uri string) {
 	s, _ := openWired(t, uri, Options{wait: noWait})
 	ctx, n := t.Context(), keyed(s, "k")
-	must(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
-	must(t, s.Guard(ctx, []string{"other"}))
-	must(t, errorOf(s.RaiseEpoch(ctx)))
+	must.Succeed(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
+	must.Succeed(t, s.Guard(ctx, []string{"other"}))
+	must.Succeed(t, errorOf(s.RaiseEpoch(ctx)))
 	one := doc("name", "one", "key", doc("admin.by", 1), "unique", true, "sparse", true)
-	must(t, runCommand(ctx, s.db, doc("createIndexes", s.options.Collection, "indexes", bson.A{one}), nil))
+	must.Succeed(t, runCommand(ctx, s.db, doc("createIndexes", s.options.Collection, "indexes", bson.A{one}), nil))
 
 	for _, err := range []error{
 		s.Erase(ctx, n.ID, []byte("hashes")), s.Release(ctx, "other"), errorOf(s.RaiseEpoch(ctx)),
 	} {
 		wantError(t, err, driver.ErrMisconfigured, "a unique index") // the store's regular check can find it first
 	}
-	must(t, runCommand(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
+	must.Succeed(t, runCommand(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
 	s, _ = openWired(t, uri, Options{})
 	guarded, err := s.Guarded(ctx)
 	if k := find(t, s, n); err != nil || k.Operation.Erased != nil || k.Epoch.Number != 1 || len(guarded) != 1 {
@@ -37,7 +38,7 @@ func recordedTimings(t *testing.T, uri string) { // [L1]
 	openWired(t, uri, Options{Timings: timings.Timings{PurgeMargin: time.Minute}})
 	for range 2 {
 		o := Options{Timings: timings.Timings{PurgeMargin: time.Hour}, AdoptTimings: true, wait: noWait}
-		must(t, Migrate(driver.WithActor(t.Context(), "nina"), uri, &o))
+		must.Succeed(t, Migrate(driver.WithActor(t.Context(), "nina"), uri, &o))
 	}
 	s, _ := openWired(t, uri, Options{})
 	page, err := s.AdminLog(t.Context(), driver.AdminFilter{})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -54,7 +55,7 @@ func unsafeCollections(t *testing.T, uri string) { // [A11, P2]
 			o := Options{Collection: command[0].Value.(string), Timings: timings.Timings{AdmissionBound: time.Minute}}
 			s, _ := openWired(t, uri, o)
 			admit(t, s, keyed(s, "key"))
-			must(t, runCommand(t.Context(), s.db, command, nil))
+			must.Succeed(t, runCommand(t.Context(), s.db, command, nil))
 			if r, err := s.Purge(t.Context(), 1); command[0].Key == "collMod" && err == nil && r.Held == "" {
 				t.Error("purge isn't held")
 			}
@@ -92,12 +93,12 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 	n.IssuedAt = longer.now()
 	admit(t, s, n)
 
-	must(t, runCommand(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
+	must.Succeed(t, runCommand(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
 	for _, want := range []int{1, 0} {
 		if f, err := s.Check(t.Context()); err != nil || len(f.Warnings) != want {
 			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
 		}
-		must(t, Migrate(t.Context(), uri, nil))
+		must.Succeed(t, Migrate(t.Context(), uri, nil))
 	}
 
 	// With a much shorter leeway, a purge could overtake an admission that is in flight [P5].
@@ -150,7 +151,7 @@ func TestSetThatIsNotInitiated(t *testing.T) {
 func TestRolesAndJournal(t *testing.T) { // [A11]
 	t.Parallel()
 	lab, key := mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
-	must(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
+	must.Succeed(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
 	server := lab.Set("set", 1, "--keyFile="+key).Members[0]
 	as := func(user string) string { return "mongodb://" + user + "@" + server.Address + "/shop?authSource=admin" }
 	server.Insist(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
@@ -182,7 +183,7 @@ func TestInvalidAddresses(t *testing.T) { // [S2]
 func TestNoOtherPackageLinksTheDriver(t *testing.T) {
 	out, err := exec.Command("go", "list", "-buildvcs=false", "-f",
 		"{{.Name}} {{.ImportPath}} {{.Deps}}", "../...").Output()
-	must(t, err)
+	must.Succeed(t, err)
 	for line := range strings.Lines(string(out)) {
 		f := strings.Fields(line)
 		if links := strings.Contains(line, "go.mongodb.org"); !strings.Contains(f[1], "/internal/") &&

@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -49,7 +50,7 @@ func admit(t *testing.T, s driver.Writer, n driver.NewOperation) driver.Operatio
 func find(t *testing.T, s *Store, n driver.NewOperation) driver.Known {
 	t.Helper()
 	k, err := s.Find(t.Context(), n.ID)
-	must(t, err)
+	must.Succeed(t, err)
 	return k
 }
 
@@ -91,7 +92,7 @@ func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 			w.keeping.Store(new("bulkWrite"))
 			_, _, err := s.Admit(t.Context(), n)
 			wantError(t, err, driver.ErrNotConfirmed, "")
-			must(t, meanwhile(other))
+			must.Succeed(t, meanwhile(other))
 			if w.deliver(t); (find(t, other, n).Operation != nil) != arrives {
 				t.Errorf("the operation exists = %v, want %v", !arrives, arrives)
 			}
@@ -115,11 +116,11 @@ func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
 	s, _ := openWired(t, uri, Options{})
 	ctx, n := t.Context(), keyed(s, "settled")
-	must(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
+	must.Succeed(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
 	open := admit(t, s, keyed(s, "open"))
 	shift := func(d time.Duration) {
 		r, err := s.readSettings(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		// So that it stays in use.
 		r.Clock, r.sent = bson.NewDateTimeFromTime(r.Clock.Time().Add(d)), r.sent.Add(time.Hour)
 		s.lastSnapshot.Store(r)
@@ -151,14 +152,14 @@ func openTransaction(t *testing.T, uri string) { // [Q5]
 	}
 	s, _ := openWired(t, uri, o)
 	for _, kind := range []string{"first", "after the seats were deleted"} {
-		must(t, s.InTx(t.Context(), func(ctx context.Context, _ *mongo.Database, in driver.Writer) error {
+		must.Succeed(t, s.InTx(t.Context(), func(ctx context.Context, _ *mongo.Database, in driver.Writer) error {
 			admit(t, in, keyed(s, kind))
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			wantError(t, s.Guard(ctx, []string{kind}), driver.ErrUnavailable, "")
 			return nil
 		}))
-		must(t, s.Guard(t.Context(), []string{kind}))
+		must.Succeed(t, s.Guard(t.Context(), []string{kind}))
 	}
 }
 
@@ -183,7 +184,7 @@ func nothingWritten(t *testing.T, uri string) {
 	w.keeping.Store(new("bulkWrite"))
 	equal(t, "the reason of a write that is on its way", reason(), string(driver.ErrNotConfirmed))
 	equal(t, "the reason without a connection", reason(), rules.ReasonUnreachable)
-	must(t, s.Close())
+	must.Succeed(t, s.Close())
 	equal(t, "the reason after Close", reason(), rules.ReasonClosed)
 }
 
@@ -228,7 +229,7 @@ func busyTransactions(t *testing.T, uri string) {
 		}
 		close(release)
 		all.Wait()
-		must(t, err)
+		must.Succeed(t, err)
 	}
 }
 
@@ -258,7 +259,7 @@ func slowLists(t *testing.T, uri string) {
 	_, _, err := s.Admit(t.Context(), keyed(s, "beside lists"))
 	close(release)
 	all.Wait()
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // oldReading checks that a write that arrives after AdmissionBound is refused only if it is an admission.
@@ -266,7 +267,7 @@ func oldReading(t *testing.T, uri string) { // [P2]
 	s, _ := openWired(t, uri, Options{})
 	ctx, o := t.Context(), admit(t, s, keyed(s, "owned"))
 	r, err := s.readSettings(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	const age = 8
 	r.Clock -= age * 1000
 	r.Cluster.T -= age
@@ -274,10 +275,10 @@ func oldReading(t *testing.T, uri string) { // [P2]
 	s.lastSnapshot.Store(r)
 	_, _, err = s.Admit(ctx, keyed(s, "new"))
 	wantError(t, err, driver.ErrNotConfirmed, "too late")
-	must(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+	must.Succeed(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) {
 		return driver.Change{}, nil
 	}))
-	must(t, errorOf(s.Report(ctx, success(o))))
+	must.Succeed(t, errorOf(s.Report(ctx, success(o))))
 }
 
 // lostCollection repeats a used key before the instance has read the settings again.
@@ -290,7 +291,7 @@ func lostCollection(t *testing.T, uri string) { // [A1, A2]
 		func() error { return s.db.Collection("pawl").Drop(ctx) },
 		func() error { return Migrate(ctx, uri, &Options{Logger: s.options.Logger}) },
 	} {
-		must(t, harm())
+		must.Succeed(t, harm())
 		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "deleted or replaced")
 		_, _, err := s.Admit(ctx, n)
 		wantError(t, err, driver.ErrNotConfirmed, "dropped")
@@ -308,7 +309,7 @@ func idleClusterTime(t *testing.T, uri string) {
 	})
 	o := admit(t, s, keyed(s, "key"))
 	r, err := s.readSettings(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	r.Clock, r.sent, r.received = bson.DateTime(r.Cluster.T+1)*1000, r.sent.Add(time.Hour), time.Now()
 	s.lastSnapshot.Store(r)
 	ok, err := s.Report(t.Context(), success(o))
@@ -321,7 +322,7 @@ func resharded(t *testing.T, routers []*mongotest.Server) { // [A2]
 	used, before := admit(t, s, keyed(s, "used")), s.deployment.Load().collection
 	routers[0].Insist(`{"reshardCollection": %q, "key": {"_id": "hashed"}, `+
 		`"forceRedistribution": true, "demoMode": true, "numInitialChunks": 1}`, s.namespace())
-	must(t, errorOf(s.Check(t.Context())))
+	must.Succeed(t, errorOf(s.Check(t.Context())))
 	equal(t, "the collection is the same", s.deployment.Load().collection.Equal(before), false)
 	admit(t, s, keyed(s, "new"))
 	equal(t, "the earlier operation", find(t, s, keyed(s, "used")).Operation, &used)
@@ -346,9 +347,9 @@ func TestTortureWithoutMajority(t *testing.T) {
 // unconfirmedGroup checks that a loser's error doesn't hide that no majority has the winner.
 func unconfirmedGroup(t *testing.T, s *Store, primary *mongotest.Server) {
 	v, err := s.view(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	w, err := s.encode(doc("insert", 0, "document", row{ID: uuid.New(), Seal: v.seal()}))
-	must(t, err)
+	must.Succeed(t, err)
 	primary.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["bulkWrite", "insert"], "failInternalCommands": true, "writeConcernError": {"code": 64, "errmsg": "no majority"}}}`)
 	defer primary.Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`)
@@ -368,8 +369,8 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 			func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
 		return err
 	}
-	must(t, book("for a seat"))
-	must(t, s.RequireCounting(ctx))
+	must.Succeed(t, book("for a seat"))
+	must.Succeed(t, s.RequireCounting(ctx))
 	equal(t, "the first place", takePlace(t, s, "first", 1), true)
 	unconfirmedGroup(t, s, primary)
 	pin(s)

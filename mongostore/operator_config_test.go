@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func says(t *testing.T, texts []string, word string) {
@@ -60,13 +61,13 @@ func mustExist(t *testing.T, uri string) { // [A1]
 	}
 	refused(t, uri, o, "has no store")
 	wantError(t, Migrate(t.Context(), uri, &o), driver.ErrMisconfigured, "has no store")
-	must(t, Migrate(t.Context(), uri, &Options{Logger: o.Logger}))
+	must.Succeed(t, Migrate(t.Context(), uri, &Options{Logger: o.Logger}))
 	equal(t, "the warnings about a new store", strings.Count(log.String(), "created a new store"), 1)
 
 	s, _ := openWired(t, uri, o)
-	must(t, errorOf(s.db.Collection("pawl").DeleteMany(t.Context(), doc())))
+	must.Succeed(t, errorOf(s.db.Collection("pawl").DeleteMany(t.Context(), doc())))
 	refused(t, uri, o, "has no store")
-	must(t, s.db.Collection("pawl").Drop(t.Context()))
+	must.Succeed(t, s.db.Collection("pawl").Drop(t.Context()))
 	refused(t, uri, o, "has no store")
 }
 
@@ -97,8 +98,8 @@ func newCollection(t *testing.T, routers []*mongotest.Server) {
 		}
 		if err := book(); err != nil {
 			wantError(t, err, driver.ErrMisconfigured, "create each collection")
-			must(t, s.db.CreateCollection(t.Context(), name))
-			must(t, book())
+			must.Succeed(t, s.db.CreateCollection(t.Context(), name))
+			must.Succeed(t, book())
 			return
 		}
 	}
@@ -158,7 +159,7 @@ func TestPermanentErrorsNameTheirCause(t *testing.T) {
 func TestTrustedDeploymentAndWriteBlock(t *testing.T) { // [A1, A11]
 	t.Parallel()
 	ctx, lab, key := t.Context(), mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
-	must(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
+	must.Succeed(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
 	server := lab.Set("set", 1, "--keyFile="+key, failPoints).Members[0]
 	as := func(user string) string {
 		return "mongodb://" + user + ":p@" + server.Address + "/shop?authSource=admin"
@@ -176,7 +177,7 @@ func TestTrustedDeploymentAndWriteBlock(t *testing.T) { // [A1, A11]
 	wantError(t, errorOf(reader.Check(ctx)), driver.ErrMisconfigured, "readWrite")
 	app, _ := openWired(t, as("app")+trust, Options{})
 	f, err := app.Check(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	says(t, f.Declared, "writeConcernMajorityJournalDefault")
 	says(t, f.Declared, "isn't part of a sharded cluster")
 
@@ -194,7 +195,7 @@ func TestTrustedDeploymentAndWriteBlock(t *testing.T) { // [A1, A11]
 	}
 	wantError(t, Migrate(ctx, as("root"), &Options{Collection: "new"}), driver.ErrMisconfigured, "UserWritesBlocked")
 	server.Insist(`{"setUserWriteBlockMode": 1, "global": false}`)
-	must(t, errorOf(root.Check(ctx)))
+	must.Succeed(t, errorOf(root.Check(ctx)))
 	admit(t, root, keyed(root, "frozen"))
 
 	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}],
@@ -214,13 +215,13 @@ func TestStrongerConcern(t *testing.T) {
 	}
 	for _, option := range []string{"w=4", "w=nowhere"} {
 		f, err := stores[option].Check(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		says(t, f.Warnings, "can never meet "+option)
 	}
-	must(t, stores[""].db.CreateCollection(ctx, "ledger"))
+	must.Succeed(t, stores[""].db.CreateCollection(ctx, "ledger"))
 	book := func(s *Store, key string) error { return bookRow(ctx, s, s.Database().Collection("ledger"), key, nil) }
 	admit(t, stores["w=3"], keyed(stores["w=3"], "whole"))
-	must(t, book(stores["w=3"], "whole transaction"))
+	must.Succeed(t, book(stores["w=3"], "whole transaction"))
 
 	for _, m := range set.Members {
 		if m != primary {
@@ -263,7 +264,7 @@ func TestTortureHiddenShardKey(t *testing.T) { // [A11]
 	wantError(t, errorOf(Open(t.Context(), uri, nil)), driver.ErrMisconfigured, "config.collections")
 	s, _ := openWired(t, uri+"?pawl_trust_deployment=true", Options{})
 	f, err := s.Check(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	says(t, f.Declared, "shard key")
 	admit(t, s, keyed(s, "key"))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/storetest"
 )
 
@@ -21,7 +22,7 @@ func placeFor(s *Store, name string, most int) driver.Place {
 func takePlace(t *testing.T, s *Store, name string, most int) bool {
 	t.Helper()
 	taken, err := s.TakePlace(t.Context(), placeFor(s, name, most))
-	must(t, err)
+	must.Succeed(t, err)
 	return taken
 }
 
@@ -36,12 +37,12 @@ func requiredCounting(t *testing.T, uri string) {
 		return nil
 	}})
 	wantError(t, s.RequireCounting(t.Context()), driver.ErrUnavailable, "")
-	must(t, s.RequireCounting(t.Context()))
+	must.Succeed(t, s.RequireCounting(t.Context()))
 	before, err := s.readSettings(t.Context())
-	must(t, err)
-	must(t, s.RequireCounting(t.Context()))
+	must.Succeed(t, err)
+	must.Succeed(t, s.RequireCounting(t.Context()))
 	after, err := s.readSettings(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	equal(t, "the waits", waits, 2)
 	equal(t, "the settings after another call", after.Settings, before.Settings)
 }
@@ -51,28 +52,28 @@ func largestCount(t *testing.T, uri string) {
 	clock := &storetest.Clock{}
 	s, _ := openWired(t, uri, Options{now: clock.Now, wait: noWait})
 	ctx := t.Context()
-	must(t, s.RequireCounting(ctx))
+	must.Succeed(t, s.RequireCounting(ctx))
 	id := doc("_id", "count 0000000000000000000000000000000000000000000000000000000000000000")
 	places := make(bson.A, rules.MaxQuotaSlots-1)
 	for i := range places {
 		places[i] = doc("request", driver.OperationID{}, "takenat", clock.Now())
 	}
 	v, err := s.view(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	seal := v.seal()
 	stored := append(doc("places", places, "stamp", seal.Stamp, "from", seal.From, "until", seal.Until), id...)
-	must(t, errorOf(s.write(ctx, doc("insert", 0, "document", stored))))
+	must.Succeed(t, errorOf(s.write(ctx, doc("insert", 0, "document", stored))))
 	equal(t, "the last place", takePlace(t, s, "last", rules.MaxQuotaSlots), true)
 	equal(t, "one more", takePlace(t, s, "more", rules.MaxQuotaSlots), false)
 
 	clock.Advance(24 * time.Hour)
 	equal(t, "a place on the next day", takePlace(t, s, "next", rules.MaxQuotaSlots), true)
 	var kept struct{ Places bson.A }
-	must(t, s.db.Collection("pawl").FindOne(ctx, id).Decode(&kept))
+	must.Succeed(t, s.db.Collection("pawl").FindOne(ctx, id).Decode(&kept))
 	equal(t, "the places in the document", len(kept.Places), 1)
 
 	pin(s)
-	must(t, s.db.Collection("pawl").Drop(ctx))
+	must.Succeed(t, s.db.Collection("pawl").Drop(ctx))
 	wantError(t, errorOf(s.TakePlace(ctx, placeFor(s, "lost", 1))), driver.ErrUnavailable, "dropped")
 }
 
@@ -81,16 +82,16 @@ func claimsByRule(t *testing.T, uri string) { // [Q10]
 	s, _ := openWired(t, uri, Options{})
 	ctx, asker := t.Context(), driver.Caller{Principal: "ana"}
 	v, err := s.view(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	until := v.now.Add(time.Hour)
 	released := doc("request", keyed(s, "released").ID, "call", bson.NewObjectID(), "until", until)
-	must(t, errorOf(s.locks.InsertOne(ctx,
+	must.Succeed(t, errorOf(s.locks.InsertOne(ctx,
 		append(claimsFilter(asker), doc("claims", bson.A{released}, "until", until)...))))
 	others := func(name, kind, rule string) int {
 		n, err := s.addClaim(ctx, asker, claim{
 			Request: keyed(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule,
 		}, v)
-		must(t, err)
+		must.Succeed(t, err)
 		return n
 	}
 	equal(t, "beside a released version's claim", others("a", "refund", "small"), 1)

@@ -16,6 +16,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -32,9 +33,9 @@ func (credit) Kind() string { return "credit" }
 
 func transactions(t *testing.T, uri string) {
 	s, _ := openWired(t, uri, Options{})
-	must(t, s.db.CreateCollection(t.Context(), "credits"))
+	must.Succeed(t, s.db.CreateCollection(t.Context(), "credits"))
 	gate, err := pawl.New(t.Context(), s, &pawl.Config{Logger: s.options.Logger})
-	must(t, err)
+	must.Succeed(t, err)
 	defer gate.Close()
 	mine, credits := errors.New("mine"), s.db.Collection("credits")
 	for account, c := range map[string]struct {
@@ -50,7 +51,7 @@ func transactions(t *testing.T, uri string) {
 			return nil
 		}, driver.ErrNotConfirmed},
 		"a conflict": {func(ctx context.Context) error {
-			must(t, errorOf(credits.InsertOne(t.Context(), doc("_id", 2))))
+			must.Succeed(t, errorOf(credits.InsertOne(t.Context(), doc("_id", 2))))
 			return errorOf(credits.InsertOne(ctx, doc("_id", 2)))
 		}, driver.ErrNotConfirmed},
 	} {
@@ -81,7 +82,7 @@ func oversizedBatch(t *testing.T, uri string) { // [A2]
 	s, _ := openWired(t, uri, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
 	used := admit(t, s, keyed(s, "used"))
 	v, err := s.view(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	insert := func(key string, seal seal) bson.D {
 		return doc("insert", 0, "document", row{
 			ID: keyed(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}},
@@ -97,11 +98,11 @@ func oversizedBatch(t *testing.T, uri string) { // [A2]
 		insert("b", seal{Until: bson.Timestamp{T: 1}}), insert("a", v.seal()),
 	} {
 		w, err := s.encode(operation)
-		must(t, err)
+		must.Succeed(t, err)
 		group = append(group, w)
 	}
 	outcomes, err := s.writeBatch(t.Context(), group)
-	must(t, err)
+	must.Succeed(t, err)
 	var got []string
 	for _, o := range outcomes {
 		got = append(got, fmt.Sprint(o.N, o.Code))
@@ -117,7 +118,7 @@ func text(t *testing.T, uri string) {
 		n.Use, n.Intent, n.Terms = driver.Use{Issuer: x, Namespace: x, Name: x},
 			driver.Intent{Kind: x, Details: x}, driver.TermsStored
 		n.Caller = driver.Caller{Principal: x, Tenant: x, IdentityProvider: x, Scopes: only, Generation: x}
-		must(t, s.Guard(ctx, only))
+		must.Succeed(t, s.Guard(ctx, only))
 		asked, err := s.Consider(ctx, n.ID, func(k driver.Known) (driver.Step, error) {
 			return driver.Step{
 				StoreID: n.StoreID, MaxWaiting: 1,
@@ -129,10 +130,10 @@ func text(t *testing.T, uri string) {
 				}.At(k.Now, 0)),
 			}, nil
 		})
-		must(t, err)
+		must.Succeed(t, err)
 		r := success(admit(t, s, n))
 		r.Result, r.Reason = []byte(x), x
-		must(t, errorOf(s.Report(ctx, r)))
+		must.Succeed(t, errorOf(s.Report(ctx, r)))
 		k := find(t, s, n)
 		o := *k.Operation
 		equal(t, x,
@@ -147,23 +148,23 @@ func text(t *testing.T, uri string) {
 func format1(t *testing.T, uri string) {
 	var stored struct{ Settings, Row, Reported bson.Raw }
 	file, err := os.ReadFile("testdata/format-1.json")
-	must(t, errors.Join(err, bson.UnmarshalExtJSON(file, true, &stored)))
+	must.Succeed(t, errors.Join(err, bson.UnmarshalExtJSON(file, true, &stored)))
 	s, _ := openWired(t, uri, Options{})
 	var r row
 	for to, raw := range map[any]bson.Raw{&r: stored.Row, &settings{}: stored.Settings} {
-		must(t, s.decode(raw, to))
+		must.Succeed(t, s.decode(raw, to))
 		again, err := s.encode(to)
 		equal(t, "the document", []any{again.String(), err}, []any{raw.String(), nil})
 	}
 	var reported row
-	must(t, s.decode(stored.Reported, &reported))
+	must.Succeed(t, s.decode(stored.Reported, &reported))
 	equal(t, "the reported operation", reported.Operation, &driver.Operation{
 		Status: driver.Succeeded, Fence: 2, Result: []byte("done"), Reason: "a reason", SettledAt: r.At,
 	})
 	equal(t, "the reporter", ownerToken(1, r.At), r.Reporter)
 	rows := s.db.Collection("pawl")
 	// As a restore does.
-	must(t, errors.Join(
+	must.Succeed(t, errors.Join(
 		errorOf(rows.DeleteMany(t.Context(), doc())),
 		errorOf(rows.InsertMany(t.Context(), []any{stored.Settings, stored.Row}))))
 	restored, _ := openWired(t, uri, Options{})
@@ -177,7 +178,7 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 	ctx, used := t.Context(), map[*mongotest.Server]bool{}
 	for _, shard := range shards {
 		for _, db := range []string{"admin", s.db.Name()} {
-			must(t, runCommand(ctx, shard.Client.Database(db), doc("profile", 2), nil))
+			must.Succeed(t, runCommand(ctx, shard.Client.Database(db), doc("profile", 2), nil))
 			defer runCommand(ctx, shard.Client.Database(db), doc("profile", 0), nil)
 		}
 	}
@@ -185,16 +186,16 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 		n := keyed(s, fmt.Sprint(i))
 		if i%2 == 0 {
 			n.Terms, n.Use.Issuer = driver.TermsStored, s.identity.Realm
-			must(t, errorOf(s.Issue(ctx, driver.Issuance{
+			must.Succeed(t, errorOf(s.Issue(ctx, driver.Issuance{
 				StoreID: n.StoreID, ID: n.ID, Use: n.Use, Intent: n.Intent, Lifetime: time.Hour,
 			})))
 		}
-		must(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
+		must.Succeed(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
 		reached := map[*mongotest.Server]bool{}
 		for _, shard := range shards {
 			for _, db := range []string{"admin", s.db.Name()} {
 				commands, err := queryAll[bson.Raw](ctx, shard.Client.Database(db), doc("find", "system.profile"))
-				must(t, err)
+				must.Succeed(t, err)
 				for _, c := range commands {
 					if strings.Contains(string(c), string(n.ID[:])) {
 						reached[shard], used[shard] = true, true
@@ -216,13 +217,13 @@ func usesIndexes(t *testing.T, uri string) {
 	for i := range rows {
 		rows[i] = &row{ID: keyed(s, fmt.Sprint(i)).ID}
 	}
-	must(t, errorOf(s.swapRows(ctx, rows, func(r *row, v view) bool {
+	must.Succeed(t, errorOf(s.swapRows(ctx, rows, func(r *row, v view) bool {
 		r.Operation, r.Notices = new(driver.Revocation{ID: r.ID}.At(v.now)),
 			[]notification{{Event: driver.EventSettled}}
 		r.Grant, r.Request = &driver.Grant{IssuedAt: v.now}, &driver.Request{AskedAt: v.now}
 		return true
 	})))
-	must(t, errors.Join(
+	must.Succeed(t, errors.Join(
 		runCommand(ctx, s.db, doc("profile", 2), nil),
 		errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 5}, nil)), errorOf(s.Purge(ctx, 5)), errorOf(s.Check(ctx)),
 		errorOf(s.TakeNotices(ctx,
@@ -241,7 +242,7 @@ func usesIndexes(t *testing.T, uri string) {
 			Of: of, Tenants: []string{""}, Kinds: []string{""}, Details: []string{"{}"}, Since: future, Limit: 5,
 		}
 		_, _, err := s.Match(ctx, p)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	queries, err := queryAll[struct {
 		Command      bson.Raw

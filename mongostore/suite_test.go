@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/storetest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -110,20 +111,13 @@ func harness(servers []*mongotest.Server) storetest.New {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
 	t.Helper()
 	w := &wire{}
 	o.Logger, o.client = slog.New(slog.DiscardHandler),
 		options.MergeClientOptions(o.client, options.Client().SetDialer(w))
 	s, err := Open(t.Context(), uri, &o)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s, w
 }
@@ -157,12 +151,12 @@ func (w *wire) deliver(t *testing.T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c, err := net.Dial("tcp", w.address)
-	must(t, err)
+	must.Succeed(t, err)
 	defer c.Close()
 	_, err = c.Write(w.kept)
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = c.Read(make([]byte, 1))
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 type wired struct {

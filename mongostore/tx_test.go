@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // bookRow admits a key, and writes it to ledger in the same transaction. The function then returns failure.
@@ -41,7 +42,7 @@ func lateCommit(t *testing.T, uri string) {
 		},
 	}
 	s, _ := openWired(t, uri, Options{client: options.Client().SetMonitor(monitor)})
-	must(t, s.db.CreateCollection(t.Context(), "ledger"))
+	must.Succeed(t, s.db.CreateCollection(t.Context(), "ledger"))
 	ledger := s.db.Collection("ledger")
 
 	declined := errors.New("declined")
@@ -67,7 +68,7 @@ func TestTortureHalfCommitted(t *testing.T) {
 	router.AddShard(books)
 	other := s.client.Database(s.db.Name() + "books")
 	router.Insist(`{"enableSharding": %q, "primaryShard": "books"}`, other.Name())
-	must(t, other.CreateCollection(t.Context(), "ledger"))
+	must.Succeed(t, other.CreateCollection(t.Context(), "ledger"))
 	ledger := other.Collection("ledger")
 	lab.Await("a transaction commits on both shards", func() error {
 		return bookRow(t.Context(), s, ledger, "whole", nil)
@@ -83,6 +84,6 @@ func TestTortureHalfCommitted(t *testing.T) {
 	}
 	// Unlike a read, a write waits for a prepared transaction.
 	seen, err := ledger.UpdateByID(t.Context(), "half", doc("$set", doc("seen", true)))
-	must(t, err)
+	must.Succeed(t, err)
 	equal(t, "the ledger's rows for the operation", seen.MatchedCount, int64(1))
 }

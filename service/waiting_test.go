@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
@@ -90,14 +91,14 @@ func newWaitingRoom(t *testing.T, watcher bool, people int) *waitingRoom {
 	quiet := slog.New(slog.DiscardHandler)
 	memory, err := memstore.New(nil)
 	w := &waitingRoom{T: t, store: &watchedStore{Store: memory, Approver: memory}}
-	w.must(err)
+	must.Succeed(w, err)
 	open := func(s driver.Store) (*pawl.Gate, *approvals.Desk) {
 		gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true, Logger: quiet}, pawl.Handle(carrier{}))
-		w.must(err)
-		t.Cleanup(func() { w.must(gate.Close()) })
+		must.Succeed(w, err)
+		t.Cleanup(func() { must.Succeed(w, gate.Close()) })
 		desk, err := approvals.New(t.Context(), gate,
 			approvals.Rule{Kind: "shipment", People: people, MaxWaiting: 1000})
-		w.must(err)
+		must.Succeed(w, err)
 		return gate, desk
 	}
 	var store driver.Store = w.store
@@ -107,21 +108,14 @@ func newWaitingRoom(t *testing.T, watcher bool, people int) *waitingRoom {
 	w.gate, w.desk = open(store)
 	w.otherGate, w.otherDesk = open(memory)
 	w.tools, err = toolcall.Local(t.Context(), w.gate, w.desk, toolcall.Options{Name: "tools", Logger: quiet})
-	w.must(err)
+	must.Succeed(w, err)
 	authenticate := func(context.Context, string) (service.Credential, error) {
 		return service.Credential{Caller: asker, Rights: []service.Right{service.Execute}}, nil
 	}
 	w.server, err = service.New(t.Context(), w.gate, authenticate, &service.Options{Approvals: w.desk, Logger: quiet})
-	w.must(err)
+	must.Succeed(w, err)
 	t.Cleanup(w.server.Stop)
 	return w
-}
-
-func (w *waitingRoom) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
 }
 
 func requestFor(n int, wait time.Duration) approvals.Request {
@@ -139,9 +133,9 @@ func (w *waitingRoom) ask(n int) string {
 
 func (w *waitingRoom) approve(at *approvals.Desk, n int) {
 	r, err := at.Get(w.Context(), answerer, requestFor(n, 0).ID)
-	w.must(err)
+	must.Succeed(w, err)
 	_, err = at.Approve(w.Context(), answerer, r.Seen, "")
-	w.must(err)
+	must.Succeed(w, err)
 }
 
 // start leaves an operation without an outcome.
@@ -157,7 +151,7 @@ func (w *waitingRoom) settle(n int) {
 	err := w.otherGate.Observe(w.Context(), pawl.Observation{
 		OperationID: op.ID, Intent: shipment{n}, Outcome: pawl.Succeeded("sent"), Source: "carrier",
 	})
-	w.must(err)
+	must.Succeed(w, err)
 }
 
 func (w *waitingRoom) get(path string, wait time.Duration) (body approvals.Review) {
@@ -320,7 +314,7 @@ func TestRequesterKeepsWaitingThroughOutage(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.store.failing.Store(false)
 		asking.Wait()
-		w.must(err)
+		must.Succeed(w, err)
 	})
 }
 
@@ -368,7 +362,7 @@ func TestCloseEndsEachWait(t *testing.T) {
 		c := w.fill(way, 2)
 		w.store.hangs.Store(true)
 		time.Sleep(time.Second)
-		w.must(w.gate.Close())
+		must.Succeed(w, w.gate.Close())
 		synctest.Wait()
 		if c.returned.Load() != 2 {
 			t.Errorf("%d of 2 callers have left", c.returned.Load())

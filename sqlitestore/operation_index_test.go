@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // wantOperations checks how many operations have the tests' action, and whether the search needed no scan.
@@ -19,11 +20,11 @@ func wantOperations(t *testing.T, s *Store, when string, want int, indexed bool)
 		Tenants: []string{n.Caller.Tenant}, Kinds: []string{n.Intent.Kind}, Details: []string{n.Intent.Details},
 	}
 	found, _, err := s.Match(t.Context(), p)
-	must(t, err)
+	must.Succeed(t, err)
 	p.Limit = 1
 	p.Details = []string{"other"}
 	_, end, err := s.Match(t.Context(), p)
-	must(t, err)
+	must.Succeed(t, err)
 	if len(found) != want || end.IsZero() != indexed {
 		t.Errorf("%s: found %d, indexed %t; want %d, %t", when, len(found), end.IsZero(), want, indexed)
 	}
@@ -40,16 +41,16 @@ func TestIndexMissesNoOperation(t *testing.T) { // [Q13]
 		}
 	}
 	guard := func(kind string) {
-		must(t, s.Guard(ctx, []string{kind}))
+		must.Succeed(t, s.Guard(ctx, []string{kind}))
 		_, err := s.Purge(ctx, 1)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	run("a")
 	guard("other")
 	wantOperations(t, s, "without a rule", 1, false)
 	guard(kind)
 	wantOperations(t, s, "with a rule", 1, true)
-	must(t, s.Release(ctx, kind))
+	must.Succeed(t, s.Release(ctx, kind))
 	run("b")
 	wantOperations(t, s, "after a release", 2, false)
 	guard("other")
@@ -58,20 +59,20 @@ func TestIndexMissesNoOperation(t *testing.T) { // [Q13]
 	wantOperations(t, s, "with the rule again", 3, true)
 
 	execute(t, path, "DELETE FROM pawl_operation_index")
-	must(t, Migrate(ctx, path, nil))
+	must.Succeed(t, Migrate(ctx, path, nil))
 	wantOperations(t, s, "after a migration repaired the index", 3, true)
 
 	execute(t, path, "DELETE FROM pawl_operations WHERE name = 'b'") // as an older version purges
 	wantOperations(t, s, "after a deletion", 2, true)
 	guard(kind)
 	execute(t, path, fmt.Sprint("UPDATE pawl_operations SET status = 60, settled_at = ", time.Now().UnixMicro()))
-	must(t, s.Erase(ctx, request(s, "c").ID, []byte("hashes")))
+	must.Succeed(t, s.Erase(ctx, request(s, "c").ID, []byte("hashes")))
 	if n := number(t, path, "SELECT count(*) FROM pawl_operation_index"); n != 1 {
 		t.Errorf("after a deletion and an erasure, the index has %d rows, want 1", n)
 	}
 
 	_, err := s.RaiseEpoch(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	wantOperations(t, s, "in a new epoch", 1, false)
 	execute(t, path, "DROP TABLE pawl_operation_index; DROP TABLE pawl_operation_index_progress")
 	guard(kind)
@@ -84,7 +85,7 @@ func TestMigrationIndexesInBatchesAndReportsProgress(t *testing.T) {
 	s := openStore(t, path, nil, hooks{})
 	issue(t, s, "a")
 	admitted(t, s, "a")
-	must(t, s.Guard(t.Context(), []string{request(s, "a").Intent.Kind}))
+	must.Succeed(t, s.Guard(t.Context(), []string{request(s, "a").Intent.Kind}))
 	// Seven rows share each time, so that batches end among equal times.
 	execute(t, path, fmt.Sprintf(`
 		CREATE TEMP TABLE copies AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < %d)
@@ -92,7 +93,7 @@ func TestMigrationIndexesInBatchesAndReportsProgress(t *testing.T) {
 		UPDATE copies SET id = randomblob(16), created_at = created_at - rowid / 7;
 		INSERT INTO pawl_operations SELECT * FROM copies`, copies))
 	var log strings.Builder
-	must(t, Migrate(t.Context(), path, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}))
+	must.Succeed(t, Migrate(t.Context(), path, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}))
 	wantOperations(t, s, "after the migration", int(copies)+1, true)
 	n := request(s, "a")
 	found, end, err := s.Match(t.Context(), driver.Pattern{

@@ -8,14 +8,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // submit writes a request for the same action each time, or submits it again.
 func submit(t *testing.T, s *Store, name, problem string) driver.OperationID {
@@ -26,7 +20,7 @@ func submit(t *testing.T, s *Store, name, problem string) driver.OperationID {
 			AskedAt: k.Now, AnswerBy: k.Now.Add(time.Hour), NoticeAt: k.Now, Problem: problem,
 		}}, nil
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	return n.ID
 }
 
@@ -41,7 +35,7 @@ func wantRequests(t *testing.T, s *Store, when string, want ...driver.OperationI
 		f.Limit = 2
 		for more := true; more; more = f.Cursor != "" {
 			page, err := s.Requests(t.Context(), f)
-			must(t, err)
+			must.Succeed(t, err)
 			for _, k := range page.Items {
 				listed = append(listed, k.Request.ID)
 			}
@@ -63,10 +57,10 @@ func wantRequests(t *testing.T, s *Store, when string, want ...driver.OperationI
 func TestIndexMissesNoRequest(t *testing.T) { // [Q13]
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
-	must(t, s.Guard(t.Context(), []string{"other"}))
+	must.Succeed(t, s.Guard(t.Context(), []string{"other"}))
 	catchUp := func() {
 		_, err := s.Purge(t.Context(), 1)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	wantIndexed := func(when string, want int) {
 		if n := number(t, path, "SELECT count(DISTINCT id) FROM pawl_request_index"); n != want {
@@ -92,12 +86,12 @@ func TestIndexMissesNoRequest(t *testing.T) { // [Q13]
 	wantIndexed("after a deletion", 3)
 
 	execute(t, path, "DELETE FROM pawl_request_index")
-	must(t, Migrate(t.Context(), path, nil))
+	must.Succeed(t, Migrate(t.Context(), path, nil))
 	wantRequests(t, s, "after a migration repaired the index", a, d, c)
 
 	execute(t, path, "DELETE FROM pawl_request_index")
 	_, err := s.RaiseEpoch(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	wantRequests(t, s, "in a new epoch", a, d, c)
 
 	execute(t, path, "DROP TABLE pawl_request_index; DROP TABLE pawl_request_index_progress")
@@ -130,7 +124,7 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) {
 	}
 	_, err := s.Find(t.Context(), driver.OperationID{})
 	close(finish)
-	must(t, err)
+	must.Succeed(t, err)
 	for range maxListConnections {
 		<-ended
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -59,12 +60,12 @@ func (b *logBuffer) String() string {
 func withTeam(t *testing.T, test func(*chatFixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &chatFixture{
-			T: t, store: must(memstore.New(nil)), channel: &channel{}, url: "https://chat.example/hooks/hush",
+			T: t, store: must.Value(memstore.New(nil)), channel: &channel{}, url: "https://chat.example/hooks/hush",
 		}
-		m.gate = must(pawl.New(t.Context(), m.store,
+		m.gate = must.Value(pawl.New(t.Context(), m.store,
 			&pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}))
 		defer m.gate.Close()
-		m.desk = must(approvals.New(t.Context(), m.gate,
+		m.desk = must.Value(approvals.New(t.Context(), m.gate,
 			approvals.Rule{Kind: "deploy", People: 2, AnswerWithin: 20 * time.Minute}))
 		test(m)
 	})
@@ -72,7 +73,7 @@ func withTeam(t *testing.T, test func(*chatFixture)) {
 
 // start runs a sender on a view of the store, until stop or the end of the test.
 func (m *chatFixture) start(store driver.Store, events ...string) (stop func()) {
-	s := must(NewSender(store, m.url, nil, &SenderOptions{
+	s := must.Value(NewSender(store, m.url, nil, &SenderOptions{
 		Chat:      true,
 		Events:    events,
 		Console:   consoleURL,
@@ -101,23 +102,23 @@ func (m *chatFixture) pass(d time.Duration) {
 func (m *chatFixture) ask(id string) string { return m.askAs("alice", id, "parcel lost") }
 
 func (m *chatFixture) askAs(asker, id, why string) string {
-	intent := must(pawl.NewIntent("deploy", fmt.Appendf(nil, `{"iban":"secret","of":"%x"}`, id)))
+	intent := must.Value(pawl.NewIntent("deploy", fmt.Appendf(nil, `{"iban":"secret","of":"%x"}`, id)))
 	_, err := m.desk.Ask(m.Context(),
 		approvals.Request{ID: id, For: pawl.Caller{Principal: asker}, Intent: intent, Why: why})
 	if !errors.Is(err, pawl.ErrPending) {
 		m.Fatal(err)
 	}
-	return must(m.desk.Get(m.Context(), pawl.Caller{Principal: asker}, id)).OperationID
+	return must.Value(m.desk.Get(m.Context(), pawl.Caller{Principal: asker}, id)).OperationID
 }
 
 func (m *chatFixture) approve(person, id string) {
 	by := pawl.Caller{Principal: person}
-	must(m.desk.Approve(m.Context(), by, must(m.desk.Get(m.Context(), by, id)).Seen, ""))
+	must.Value(m.desk.Approve(m.Context(), by, must.Value(m.desk.Get(m.Context(), by, id)).Seen, ""))
 }
 
 func (m *chatFixture) deny(id string) {
 	by := pawl.Caller{Principal: "bob"}
-	must(m.desk.Deny(m.Context(), by, must(m.desk.Get(m.Context(), by, id)).Seen, "fraud"))
+	must.Value(m.desk.Deny(m.Context(), by, must.Value(m.desk.Get(m.Context(), by, id)).Seen, "fraud"))
 }
 
 // wantPosts lets time pass, and checks that the new posts match these patterns.
@@ -172,7 +173,7 @@ func TestChat_PostsOperationEvents(t *testing.T) {
 			regexp.QuoteMeta("`pawl history "+id+"` "+consoleURL+"/operations/"+id)+"$")
 
 		m.channel.fail(&failure{http.StatusInternalServerError, "rollup_error"})
-		resolved := must(rules.ParseID(operation(m.T, m.store, driver.NeedsReconciliation, 0)))
+		resolved := must.Value(rules.ParseID(operation(m.T, m.store, driver.NeedsReconciliation, 0)))
 		m.wantPosts(time.Minute)
 		stop()
 		err := m.store.Change(m.Context(), resolved, func(o driver.Operation, now time.Time) (driver.Change, error) {
@@ -185,7 +186,7 @@ func TestChat_PostsOperationEvents(t *testing.T) {
 		m.channel.fail(nil)
 		m.start(m.store)
 		m.wantPosts(10 * time.Minute) // it no longer needs an operator
-		if left := must(access.Notices(m.Context(), m.store, 10)); len(left) > 0 {
+		if left := must.Value(access.Notices(m.Context(), m.store, 10)); len(left) > 0 {
 			m.Errorf("these notices are left: %v", left)
 		}
 	})
@@ -229,7 +230,7 @@ func TestChat_RateLimitsAStreamWithoutLoss(t *testing.T) { // [Q14]
 		posts, told := m.channel.read(), 0
 		for _, post := range posts {
 			if count := regexp.MustCompile(`(\d+) requests are pending`).FindStringSubmatch(post); count != nil {
-				told += must(strconv.Atoi(count[1]))
+				told += must.Value(strconv.Atoi(count[1]))
 			} else {
 				told += strings.Count(post, "asks for approval")
 			}
@@ -264,7 +265,7 @@ func TestChat_SendersShareRetryAfter(t *testing.T) { // [Q14]
 			stop()
 			m.start(store)
 			m.ask("t-2")
-			must(access.RetryNotices(m.Context(), m.store))
+			must.Value(access.RetryNotices(m.Context(), m.store))
 			m.wantPosts(169 * time.Second)
 			if early := m.channel.tooEarly(); (early == 1) != shared {
 				m.Errorf("with a shared pace (%v), %d requests got 429", shared, early)
@@ -369,7 +370,7 @@ func TestChat_ReportsStateAtSendTime(t *testing.T) {
 func TestChat_UsesCurrentRulesAndNames(t *testing.T) {
 	withTeam(t, func(m *chatFixture) {
 		m.approve("bob", m.ask("t-1"))
-		m.desk = must(approvals.New(m.Context(), m.gate, approvals.Rule{Kind: "deploy", People: 3}))
+		m.desk = must.Value(approvals.New(m.Context(), m.gate, approvals.Rule{Kind: "deploy", People: 3}))
 		if err := m.desk.SetPeople(approvals.People{
 			List: []approvals.Person{{Name: "alice", DisplayName: "Alice Adams"}},
 		}); err != nil {
@@ -460,14 +461,14 @@ func TestChat_LogsOnlyKnownErrorCodes(t *testing.T) { // [S2]
 			m.start(m.store)
 			m.ask("t-1")
 			m.wantPosts(time.Minute)
-			listed := must(access.Notices(m.Context(), m.store, 10))
+			listed := must.Value(access.Notices(m.Context(), m.store, 10))
 			if log := m.log.String(); !strings.Contains(log, want) ||
 				strings.Contains(log, "hush") || len(listed) != 1 ||
 				!strings.Contains(log, listed[0].Problem) {
 				m.Errorf("after %v, the log is %s, and the list %v", f, log, listed)
 			}
 			m.channel.fail(nil)
-			must(access.RetryNotices(m.Context(), m.store))
+			must.Value(access.RetryNotices(m.Context(), m.store))
 			m.wantPosts(time.Minute, "asks for approval of `t-1`")
 		})
 	}

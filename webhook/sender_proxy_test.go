@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -58,7 +59,7 @@ func TestSender_Proxy(t *testing.T) {
 		"right": "",
 		"hush":  "the proxy refused the connection with the status 407",
 	} {
-		s := must(NewSender(must(memstore.New(nil)), "https://chat.invalid/hooks/hush", nil, &SenderOptions{
+		s := must.Value(NewSender(must.Value(memstore.New(nil)), "https://chat.invalid/hooks/hush", nil, &SenderOptions{
 			Chat:  true,
 			Proxy: strings.Replace(proxy.URL, "//", "//pawl:"+password+"@", 1),
 		}))
@@ -73,7 +74,7 @@ func TestSender_Proxy(t *testing.T) {
 	if posts := slack.read(); len(posts) != 1 {
 		t.Errorf("the posts are %q", posts)
 	}
-	direct := must(NewSender(must(memstore.New(nil)), chat.URL, nil, &SenderOptions{Chat: true}))
+	direct := must.Value(NewSender(must.Value(memstore.New(nil)), chat.URL, nil, &SenderOptions{Chat: true}))
 	if direct.client.Transport.(*http.Transport).Proxy != nil {
 		t.Error("without the option, the sender would use the environment's proxy")
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -266,12 +267,12 @@ func TestSender_StopsRetryingAfter410(t *testing.T) {
 	if _, err := sender(t, s, r.URL).sendBatch(t.Context()); err == nil || !strings.Contains(err.Error(), "--retry") {
 		t.Errorf("the error is %v, want advice to retry", err)
 	}
-	if listed := must(s.Notices(t.Context(), 10)); len(listed) != 1 ||
+	if listed := must.Value(s.Notices(t.Context(), 10)); len(listed) != 1 ||
 		listed[0].DueAt.Before(time.Now().AddDate(50, 0, 0)) {
 		t.Errorf("the list is %+v, want a notice that doesn't become due", listed)
 	}
 	r.respondWith(nil)
-	must(s.RetryNotices(t.Context()))
+	must.Value(s.RetryNotices(t.Context()))
 	if n, err := sender(t, s, r.URL).sendBatch(t.Context()); n != 1 || err != nil {
 		t.Errorf("after a retry, %d were accepted, error %v", n, err)
 	}
@@ -279,7 +280,7 @@ func TestSender_StopsRetryingAfter410(t *testing.T) {
 
 // A webhook must not or can't reach these receivers.
 func TestSender_Unreachable(t *testing.T) {
-	public, err := NewSender(must(memstore.New(nil)), "https://example.com", []string{newSecret}, nil)
+	public, err := NewSender(must.Value(memstore.New(nil)), "https://example.com", []string{newSecret}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +291,7 @@ func TestSender_Unreachable(t *testing.T) {
 	r.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)
 	gone := httptest.NewServer(nil)
 	gone.Close()
-	private := sender(t, must(memstore.New(nil)), r.URL)
+	private := sender(t, must.Value(memstore.New(nil)), r.URL)
 	for _, c := range []struct {
 		from      *Sender
 		url, want string
@@ -474,7 +475,7 @@ func TestSender_Killed(t *testing.T) {
 }
 
 func TestNewSender_RejectsInvalidArguments(t *testing.T) {
-	s := must(memstore.New(nil))
+	s := must.Value(memstore.New(nil))
 	local := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	for _, c := range []struct {
 		store   driver.Store
@@ -500,11 +501,4 @@ func TestNewSender_RejectsInvalidArguments(t *testing.T) {
 			t.Errorf("%+v: the error is %v, want misconfigured", c, err)
 		}
 	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
@@ -29,22 +30,22 @@ func statementFaults(run func(statement string)) func(cause, inject, repair stri
 func sqliteFaults(t *testing.T) (*monitored, []fault) {
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	m := monitor(t, "sqlite:"+path)
-	m.must(m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
+	must.Succeed(m, m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
 	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)")
-	m.must(err)
+	must.Succeed(m, err)
 	t.Cleanup(func() { _ = db.Close() })
 	db.SetMaxOpenConns(1)
 	var createRules string
-	m.must(db.QueryRow("SELECT sql FROM sqlite_schema WHERE name = 'pawl_guarded_kinds'").Scan(&createRules))
+	must.Succeed(m, db.QueryRow("SELECT sql FROM sqlite_schema WHERE name = 'pawl_guarded_kinds'").Scan(&createRules))
 	bySQL := statementFaults(func(statement string) {
 		_, err := db.ExecContext(t.Context(), statement)
-		m.must(err)
+		must.Succeed(m, err)
 	})
 	rename := func(cause, file string) fault {
 		return fault{
 			name: file + " is gone", cause: cause,
-			inject: func() { m.must(os.Rename(file, file+".away")) },
-			repair: func() { m.must(os.Rename(file+".away", file)) },
+			inject: func() { must.Succeed(m, os.Rename(file, file+".away")) },
+			repair: func() { must.Succeed(m, os.Rename(file+".away", file)) },
 		}
 	}
 	return m, []fault{
@@ -74,7 +75,7 @@ func postgresTableFaults(t *testing.T) (*monitored, []fault) {
 		CREATE ROLE app LOGIN; GRANT USAGE ON SCHEMA pawl TO app; GRANT ALL ON ALL TABLES IN SCHEMA pawl TO app;
 		CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'`)
 	m := monitor(t, server.DSN("app", "postgres"))
-	m.must(m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
+	must.Succeed(m, m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
 	bySQL := statementFaults(func(statement string) { server.Exec(t, statement) })
 	const alter = "ALTER TABLE pawl.operations "
 	return m, []fault{
@@ -181,8 +182,8 @@ func mongoFaults(t *testing.T) (*monitored, []fault) {
 	byAdmin := statementFaults(func(command string) { server.Insist("%s", command) })
 	byCommand := statementFaults(func(text string) {
 		var command bson.D
-		m.must(bson.UnmarshalExtJSON([]byte(text), false, &command))
-		m.must(m.store.(*mongostore.Store).Database().RunCommand(t.Context(), command).Err())
+		must.Succeed(m, bson.UnmarshalExtJSON([]byte(text), false, &command))
+		must.Succeed(m, m.store.(*mongostore.Store).Database().RunCommand(t.Context(), command).Err())
 	})
 	failWrites := func(cause, code string) fault {
 		const failPoint = `{"configureFailPoint": "failCommand", "mode": `
@@ -220,7 +221,7 @@ func postgresDiskFaults(t *testing.T) (*monitored, []fault) {
 	server.Exec(t, "CREATE TABLESPACE small LOCATION '"+disk+"/tables'")
 	server.Exec(t, "ALTER TABLE pawl.operations SET TABLESPACE small, SET (autovacuum_enabled = off)")
 	for range 500 { // each page keeps a gap that is too small for these rows
-		m.must(m.admit(t.Context()))
+		must.Succeed(m, m.admit(t.Context()))
 	}
 	return m, []fault{m.fillDisk(disk)}
 }
@@ -249,5 +250,5 @@ func (m *monitored) fillDisk(dir string) fault {
 		for m.admit(m.Context()) == nil {
 		}
 	}
-	return fault{name: "full disk", cause: "disk is full", inject: inject, repair: func() { m.must(os.Remove(filler)) }}
+	return fault{name: "full disk", cause: "disk is full", inject: inject, repair: func() { must.Succeed(m, os.Remove(filler)) }}
 }

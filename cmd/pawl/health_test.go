@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/telemetry"
@@ -71,19 +72,12 @@ func monitor(t *testing.T, url string) *monitored {
 	m := &monitored{T: t, url: url, store: enginetest.Open(t, url)}
 	quiet := slog.New(slog.DiscardHandler)
 	gate, err := pawl.New(t.Context(), m.store, &pawl.Config{Passive: true, Logger: quiet})
-	m.must(err)
+	must.Succeed(m, err)
 	t.Cleanup(func() { _ = gate.Close() })
 	m.api, err = service.New(t.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Logger: quiet})
-	m.must(err)
+	must.Succeed(m, err)
 	t.Cleanup(m.api.Stop)
 	return m
-}
-
-func (m *monitored) must(err error) {
-	m.Helper()
-	if err != nil {
-		m.Fatal(err)
-	}
 }
 
 // awaitSignals waits until the three signals report an outage with a cause, or none if the cause is empty.
@@ -122,7 +116,7 @@ func (m *monitored) scrapeUp() bool {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(telemetry.New(m.store))
 	families, err := registry.Gather()
-	m.must(err)
+	must.Succeed(m, err)
 	for _, family := range families {
 		if family.GetName() == "pawl_store_up" {
 			return family.Metric[0].Gauge.GetValue() == 1

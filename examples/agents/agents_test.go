@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 const (
@@ -206,7 +208,7 @@ type toolCall struct {
 // script sets the model's responses in each turn.
 func (c *conversation) script(responses ...[]toolCall) {
 	text, err := json.Marshal(responses)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	c.env = []string{"SCRIPT=" + string(text)}
 }
 
@@ -242,9 +244,9 @@ func (c *conversation) failOnce(text string) string {
 	c.expect(c.pawl, waits, 0, "alice")
 	c.answer("approve", 1)
 	log := filepath.Join(c.folder, "credits.log")
-	check(c.t, os.Mkdir(log, 0o700))
+	must.Succeed(c.t, os.Mkdir(log, 0o700))
 	c.expect(c.pawl, text, 0)
-	check(c.t, os.Remove(log))
+	must.Succeed(c.t, os.Remove(log))
 	c.recorded("unknown", 1)
 	return c.expect(c.pawl, doubt, 0)
 }

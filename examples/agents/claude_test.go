@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // claude plays Claude Code by its hook protocol: it runs the commands of claude_settings.json around one tool call.
@@ -20,11 +22,11 @@ func claude(t *testing.T) agent {
 			Hooks   []struct{ Command string }
 		}
 	}
-	check(t, json.Unmarshal([]byte(read(t, "python/claude_settings.json")), &settings))
+	must.Succeed(t, json.Unmarshal([]byte(read(t, "python/claude_settings.json")), &settings))
 	python, project := installed(t, "langgraph"), t.TempDir()
 	hooks := filepath.Join(project, ".claude", "hooks")
-	check(t, os.MkdirAll(hooks, 0o700))
-	check(t, os.Symlink(python, filepath.Join(hooks, ".venv")))
+	must.Succeed(t, os.MkdirAll(hooks, 0o700))
+	must.Succeed(t, os.Symlink(python, filepath.Join(hooks, ".venv")))
 	write(t, read(t, "python", "claude_hook.py"), hooks, "claude_hook.py")
 	return func(t *testing.T, folder string, env []string, user ...string) string {
 		env = append(env, "HOME="+folder, "CLAUDE_PROJECT_DIR="+project, "PAWL_TOKEN="+token("claude"))

@@ -10,13 +10,14 @@ import (
 
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
 func TestTaskCallsEmitEvents(t *testing.T) {
 	o := &taskFixture{T: t, now: begin}
 	store, err := memstore.New(&memstore.Options{Now: func() time.Time { return o.now }})
-	o.must(err)
+	must.Succeed(o, err)
 	var events []string
 	o.Gate, err = core.New(t.Context(), store, core.Config{
 		Passive: true,
@@ -25,7 +26,7 @@ func TestTaskCallsEmitEvents(t *testing.T) {
 			events = append(events, e.Type+" "+e.Kind)
 		},
 	}, nil)
-	o.must(err)
+	must.Succeed(o, err)
 	happened := func(what string, want ...string) {
 		t.Helper()
 		if diff := cmp.Diff(want, events); diff != "" {
@@ -37,18 +38,18 @@ func TestTaskCallsEmitEvents(t *testing.T) {
 	first := o.admit(true)
 	happened("a new task", "admission credit.create", "request credit.create")
 	_, _, err = o.AdmitTask(t.Context(), order, true, "")
-	o.must(err)
+	must.Succeed(o, err)
 	happened("the same again", "repeat credit.create")
 	o.now = o.now.Add(time.Hour)
 	recovered, err := o.RecoverTasks(t.Context(), []string{"credit.create"}, "worker", 1)
-	o.must(err)
+	must.Succeed(o, err)
 	happened("a recovery", "takeover credit.create")
 	_, err = o.ReportTask(t.Context(), recovered[0].Token, rules.Outcome{Type: rules.OutcomeSucceeded})
-	o.must(err)
+	must.Succeed(o, err)
 	happened("a success", "report credit.create")
 	for range 2 { // [M7]
 		_, err = o.ReportTask(t.Context(), first.Token, rules.Outcome{Type: rules.OutcomeFailed})
-		o.must(err)
+		must.Succeed(o, err)
 	}
 	happened("two late failures", "duplicate credit.create", "report credit.create", "report credit.create")
 }

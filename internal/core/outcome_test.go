@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -99,14 +100,14 @@ func TestEachOfManyTasksGetsItsOwnResult(t *testing.T) {
 		request := order
 		request.Under.Name = strconv.Itoa(i)
 		task, _, err := o.AdmitTask(t.Context(), request, true, "")
-		o.must(err)
+		must.Succeed(o, err)
 		tasks[i] = task
 	}
 	for i, task := range tasks {
 		result := strconv.Itoa(i)
 		success := rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte(result)}
 		_, err := o.ReportTask(t.Context(), task.Token, success)
-		o.must(err)
+		must.Succeed(o, err)
 		if got := o.row(task.Operation.ID); string(got.Result) != result || got.Marks != 0 {
 			t.Fatalf("task %d is %v with the result %q", i, got.Status, got.Result)
 		}
@@ -123,17 +124,17 @@ func TestTaskGoesOnlyToAnAttemptThatMayRunIt(t *testing.T) { // [C3, O1]
 	}
 
 	_, err := o.StartTask(t.Context(), second.Token)
-	o.must(err)
+	must.Succeed(o, err)
 	_, err = o.ReportTask(t.Context(), second.Token, rules.Outcome{Type: rules.OutcomeAbsent})
 	o.wantRejection("a report of a lookup's outcome", err, string(driver.ErrInvalid))
 	_, err = o.ReportTask(t.Context(), second.Token, rules.Outcome{Type: rules.OutcomeUnknown})
-	o.must(err)
+	must.Succeed(o, err)
 	if task, fresh, err := o.AdmitTask(t.Context(), order, true, "another attempt"); fresh || task.Token != "" {
 		t.Errorf("another attempt got the task after a call, with the error %v", err)
 	}
 
 	_, err = o.EscalateTask(t.Context(), second.Token, "no response")
-	o.must(err)
+	must.Succeed(o, err)
 	_, err = o.EscalateTask(t.Context(), first.Token, "no response")
 	o.wantRejection("a former owner's escalation", err, rules.ReasonNotOwner)
 }

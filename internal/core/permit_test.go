@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -70,7 +71,7 @@ func TestTask_TakeoverWithAttemptIDGetsNoPermit(t *testing.T) {
 		o := newTaskFixture(t)
 		o.now = o.admit(false).Operation.LeaseUntil
 		task, fresh, err := o.AdmitTask(t.Context(), order, true, attempt)
-		o.must(err)
+		must.Succeed(o, err)
 		if got := o.row(task.Operation.ID).Standing; !fresh || got != want {
 			t.Errorf("attempt %q: got fresh=%v and %d permits, want true and %d", attempt, fresh, got, want)
 		}

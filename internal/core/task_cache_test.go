@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -42,27 +43,27 @@ func TestOnlyCachedTaskSuccessSkipsRowLock(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			o := &taskFixture{T: t}
 			memory, err := memstore.New(nil)
-			o.must(err)
+			must.Succeed(o, err)
 			store := &lockCountingStore{Store: memory}
 			o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, nil)
-			o.must(err)
+			must.Succeed(o, err)
 			other, err := core.New(t.Context(), memory, core.Config{Passive: true}, nil)
-			o.must(err)
+			must.Succeed(o, err)
 
 			request := order
 			if c.details != "" {
 				request.Intent.Details = c.details
 			}
 			task, _, err := o.AdmitTask(t.Context(), request, true, "")
-			o.must(err)
+			must.Succeed(o, err)
 			if c.before != nil {
 				_, err = other.ReportTask(t.Context(), task.Token, *c.before)
-				o.must(err)
+				must.Succeed(o, err)
 			}
 			got, err := o.ReportTask(t.Context(), task.Token, c.outcome)
-			o.must(err)
+			must.Succeed(o, err)
 			known, err := memory.Find(t.Context(), task.Operation.ID)
-			o.must(err)
+			must.Succeed(o, err)
 			want := known.Operation
 			if !want.Status.Settled() || got.Status != want.Status || string(got.Result) != string(want.Result) ||
 				got.Reason != want.Reason || got.Marks != want.Marks || got.Intent != want.Intent {

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -32,18 +33,11 @@ type taskFixture struct {
 func newTaskFixture(t *testing.T, handlers ...core.Handler) *taskFixture {
 	o := &taskFixture{T: t, now: begin}
 	store, err := memstore.New(&memstore.Options{Realm: "support", Now: func() time.Time { return o.now }})
-	o.must(err)
+	must.Succeed(o, err)
 	o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, handlers)
-	o.must(err)
-	t.Cleanup(func() { o.must(o.Close()) })
+	must.Succeed(o, err)
+	t.Cleanup(func() { must.Succeed(o, o.Close()) })
 	return o
-}
-
-func (o *taskFixture) must(err error) {
-	o.Helper()
-	if err != nil {
-		o.Fatal(err)
-	}
 }
 
 // wantRejection checks the exact reason of an error, or its class if it has none.
@@ -64,7 +58,7 @@ var order = core.Request{
 func (o *taskFixture) admit(start bool) core.Task {
 	o.Helper()
 	task, fresh, err := o.AdmitTask(o.Context(), order, start, "")
-	o.must(err)
+	must.Succeed(o, err)
 	if !fresh {
 		o.Fatal("the task was admitted before")
 	}
@@ -76,7 +70,7 @@ func (o *taskFixture) recover() core.Task {
 	o.Helper()
 	o.now = o.now.Add(time.Minute)
 	tasks, err := o.RecoverTasks(o.Context(), []string{"credit.create"}, "worker 2", 10)
-	o.must(err)
+	must.Succeed(o, err)
 	if len(tasks) != 1 {
 		o.Fatalf("%d tasks were recovered, want 1", len(tasks))
 	}
@@ -86,7 +80,7 @@ func (o *taskFixture) recover() core.Task {
 func (o *taskFixture) row(id driver.OperationID) driver.Operation {
 	o.Helper()
 	found, err := o.Store().Find(o.Context(), id)
-	o.must(err)
+	must.Succeed(o, err)
 	return *found.Operation
 }
 
@@ -153,11 +147,11 @@ func TestCase_CF11_ARepeatedNotSentChangesNothing(t *testing.T) {
 		_, err := o.ReportTask(t.Context(), old.Token, rules.Outcome{Type: rules.OutcomeNotSent})
 		return err
 	}
-	o.must(notSent())
+	must.Succeed(o, notSent())
 	_, err := o.StartTask(t.Context(), old.Token)
 	o.wantRejection("another call by the same owner", err, rules.ReasonNotOwner)
 	task, err := o.StartTask(t.Context(), o.recover().Token)
-	o.must(err)
+	must.Succeed(o, err)
 	o.wantRejection("the repeated report", notSent(), rules.ReasonNotOwner)
 	if diff := cmp.Diff(task.Operation, o.row(task.Operation.ID)); diff != "" {
 		t.Errorf("the row changed:\n%s", diff)

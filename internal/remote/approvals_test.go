@@ -44,30 +44,23 @@ func newOffice(t *testing.T) *office {
 	o := &office{t: t, closed: make(chan struct{}), cutAfter: time.Hour}
 	quiet := slog.New(slog.DiscardHandler)
 	store, err := memstore.New(nil)
-	o.check(err)
+	must.Succeed(o.t, err)
 	gate, err := pawl.New(t.Context(), store, &pawl.Config{Passive: true, Logger: quiet})
-	o.check(err)
+	must.Succeed(o.t, err)
 	o.desk, err = approvals.New(t.Context(), gate, approvals.Rule{Kind: "mcp.call", AnswerWithin: 2 * time.Minute})
-	o.check(err)
+	must.Succeed(o.t, err)
 	tokens := service.Tokens{
 		service.HashToken(token): {Caller: pawl.Caller{Principal: "alice"}, Rights: []service.Right{service.Execute}},
 	}
 	o.api, err = service.New(t.Context(), gate, tokens.Authenticate, &service.Options{Approvals: o.desk, Logger: quiet})
-	o.check(err)
+	must.Succeed(o.t, err)
 	t.Cleanup(func() {
 		o.api.Stop()
-		o.check(gate.Close())
+		must.Succeed(o.t, gate.Close())
 	})
 	o.client, err = New("http://pawl.example", token, &http.Client{Transport: o}, o.closed)
-	o.check(err)
+	must.Succeed(o.t, err)
 	return o
-}
-
-func (o *office) check(err error) {
-	o.t.Helper()
-	if err != nil {
-		o.t.Fatal(err)
-	}
 }
 
 func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -192,8 +185,8 @@ func TestAskUsesLongPolls(t *testing.T) {
 func (o *office) holder() *toolcall.Holder {
 	options := toolcall.Options{Name: "billing", Wait: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
 	h, err := toolcall.New(o.t.Context(), o.client, options)
-	o.check(err)
-	o.t.Cleanup(func() { o.check(h.Close()) })
+	must.Succeed(o.t, err)
+	o.t.Cleanup(func() { must.Succeed(o.t, h.Close()) })
 	h.Start(nil)
 	return h
 }
@@ -203,7 +196,7 @@ func (o *office) callTool(h *toolcall.Holder, amount int) string {
 		"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount}),
 	}
 	result, err := h.Call(o.t.Context(), toolcall.Call{Params: params})
-	o.check(err)
+	must.Succeed(o.t, err)
 	return string(result)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // The server writes each < as six bytes, so a page of 100 of these requests would be more than a client reads.
@@ -25,7 +26,7 @@ func TestPagesOfLargeCallsFitIntoAResponse(t *testing.T) {
 	listed := map[string]bool{}
 	for f := (approvals.Filter{Limit: 100}); ; {
 		page, err := o.client.Reviews(t.Context(), f, nil)
-		o.check(err)
+		must.Succeed(o.t, err)
 		if len(page.Approvals)*len(details) > maxResponseSize/5 {
 			t.Errorf("a page has %d requests", len(page.Approvals))
 		}

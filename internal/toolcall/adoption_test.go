@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // otherProcess returns a world with the same store and options, and its own holder and MCP server. Stop it afterward.
@@ -159,7 +160,7 @@ func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
 		w.pass(3 * time.Minute)
 		w.behave(nil)
 		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
-		must(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
+		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
 		w.pass(time.Minute)
 		w.runDespite(ids[0], "write", `{"n":2}`)
 	})

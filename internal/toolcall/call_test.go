@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestToolGetsTheFieldOrderOfTheFirstCall(t *testing.T) {
@@ -150,7 +151,7 @@ func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) {
 				w.approve(id)
 				w.pass(15 * time.Minute)
 				w.equal("the result", w.call("succeeded", "write", writeA).text, want)
-				op := must(w.gate.Get(w.Context(), w.review(id).OperationID, pawl.Caller{Principal: Agent}))
+				op := must.Value(w.gate.Get(w.Context(), w.review(id).OperationID, pawl.Caller{Principal: Agent}))
 				w.equal("a suspected duplicate", op.DuplicateSuspected, false)
 			})
 		}
@@ -294,9 +295,9 @@ func TestAlwaysFreeAndRefusedOverrideTheServer(t *testing.T) {
 		id := w.call("waiting", "write", writeA).id
 		w.options.Free, w.options.AlwaysFree, w.options.Refused = []string{"*"}, []string{"click"}, []string{"wr*"}
 		w.start()
-		w.lacks(string(w.holder.RewriteToolList(must(w.serve(w.Context(), "tools/list", nil)))), "write")
-		w.equal("always free", must(w.holder.LookUpExempt(w.Context(), w.serve, "click")), true)
-		w.equal("only free", must(w.holder.LookUpExempt(w.Context(), w.serve, "close")), false)
+		w.lacks(string(w.holder.RewriteToolList(must.Value(w.serve(w.Context(), "tools/list", nil)))), "write")
+		w.equal("always free", must.Value(w.holder.LookUpExempt(w.Context(), w.serve, "click")), true)
+		w.equal("only free", must.Value(w.holder.LookUpExempt(w.Context(), w.serve, "close")), false)
 		w.equal("refused", w.holder.IsKnownExempt("write"), false)
 		_, err := w.holder.LookUpExempt(w.Context(), w.serve, "write")
 		w.has(fmt.Sprint(err), "doesn't allow")

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // runSlowCredit makes a call that is told to call again, and lets the tool finish.
@@ -87,7 +88,7 @@ func TestResolvedSuccessIsStillUndelivered(t *testing.T) { // [T3]
 		w.respond(nil, errors.New("the connection was lost"))
 		first := w.call(open, "credit", smallCredit)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
-		must(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
+		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
 		w.pass(2 * time.Hour)
 		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)
 		w.equal("the runs", w.ran(), smallCredit)
@@ -109,7 +110,7 @@ func TestDeliveredErrorDoesNotCountForALaterSuccess(t *testing.T) { // [T3]
 		first := w.failCredit()
 		w.pass(time.Minute)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
-		must(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
+		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
 		w.start()
 		w.pass(2 * time.Hour)
 		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)

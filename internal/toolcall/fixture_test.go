@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -43,7 +44,7 @@ func withFixture(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fixture{T: t, lists: `[{"name": "write"}, {"name": "credit"}]`}
 		config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
-		w.gate = must(pawl.New(t.Context(), must(memstore.New(nil)), config))
+		w.gate = must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), config))
 		defer w.gate.Close()
 		w.setRules(approvals.Rule{Kind: "mcp.credit"})
 		w.options = Options{
@@ -57,16 +58,9 @@ func withFixture(t *testing.T, test func(*fixture)) {
 	})
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // setRules sets the rules for credits above the free limit.
 func (w *fixture) setRules(larger ...approvals.Rule) {
-	w.desk = must(approvals.New(w.Context(), w.gate, append(larger,
+	w.desk = must.Value(approvals.New(w.Context(), w.gate, append(larger,
 		approvals.Rule{Kind: "mcp.call", StartWithin: time.Hour},
 		approvals.Rule{Kind: "mcp.credit", UpTo: "20", Amount: "arguments.amount", Free: true},
 	)...))
@@ -75,11 +69,11 @@ func (w *fixture) setRules(larger ...approvals.Rule) {
 // start stops the holder, if there is one, and starts another.
 func (w *fixture) start() {
 	w.stop()
-	b := must(Local(w.Context(), w.gate, w.desk, w.options))
+	b := must.Value(Local(w.Context(), w.gate, w.desk, w.options))
 	if w.wrap != nil {
 		b = w.wrap(b)
 	}
-	w.holder = must(New(w.Context(), b, w.options))
+	w.holder = must.Value(New(w.Context(), b, w.options))
 	w.holder.Start(w.serve)
 }
 
@@ -211,7 +205,7 @@ func again(id, arguments string) string {
 
 // bob returns an approver with additional permissions.
 func (w *fixture) bob(rights ...string) *access.Session {
-	gates := must(access.New(w.Context(), w.gate, nil, pawl.Config{}, nil))
+	gates := must.Value(access.New(w.Context(), w.gate, nil, pawl.Config{}, nil))
 	return gates.WithDesk(w.desk).As(access.Credential{
 		Name:   "bob",
 		Caller: driver.Caller{Principal: "bob"},
@@ -220,11 +214,11 @@ func (w *fixture) bob(rights ...string) *access.Session {
 }
 
 func (w *fixture) review(id string) approvals.Review {
-	return must(w.bob(access.Audit).Review(w.Context(), id, nil))
+	return must.Value(w.bob(access.Audit).Review(w.Context(), id, nil))
 }
 
 func (w *fixture) answer(id string, yes bool, rights ...string) {
-	must(w.bob(rights...).Answer(w.Context(), api.Answer{Seen: w.review(id).Seen, Approve: &yes}))
+	must.Value(w.bob(rights...).Answer(w.Context(), api.Answer{Seen: w.review(id).Seen, Approve: &yes}))
 }
 
 func (w *fixture) approve(ids ...string) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // This file generates histories of one agent's calls through several processes. model_checks_test.go compares them
@@ -159,7 +160,7 @@ func (h *history) newCall() *modelCall {
 		told:         map[*modelCall]time.Time{},
 		acknowledged: map[*modelCall]time.Time{},
 	}
-	c.id = must(h.processes[0].holder.parseCall(Call{Params: c.params()})).name
+	c.id = must.Value(h.processes[0].holder.parseCall(Call{Params: c.params()})).name
 	h.actions = append(h.actions, c)
 	return c
 }

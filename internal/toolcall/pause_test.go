@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // runDespite asserts that a call is paused behind the request blocker, and that repeating it starts it.
@@ -64,7 +65,7 @@ func TestPausedCallStartsOnceItsBlockerIsResolvedAsASuccess(t *testing.T) { // [
 		ids, _ := w.askInOrder(2)
 		w.failFirstOf(ids...)
 		success := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the copy is complete"}
-		must(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, success))
+		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, success))
 		w.pass(2 * time.Second)
 		w.equal("the later call", w.review(ids[1]).Status, "succeeded")
 	})
@@ -79,7 +80,7 @@ func TestCallBehindAWithdrawnApprovalIsPaused(t *testing.T) { // [T5]
 			if approved {
 				w.approve(ids[0])
 			}
-			must(agent.Withdraw(w.Context(), api.Withdrawal{ID: ids[0]}))
+			must.Value(agent.Withdraw(w.Context(), api.Withdrawal{ID: ids[0]}))
 			w.approve(ids[1])
 			if approved {
 				w.has(w.call("approved", "write", arguments[1]).text, ids[0], "was withdrawn")

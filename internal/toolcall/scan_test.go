@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // addFinishedCalls adds more withdrawn requests than the first scan reads.
@@ -18,8 +19,8 @@ func (w *fixture) addFinishedCalls() {
 	intent := api.Intent{Kind: "mcp.credit", Details: []byte(`{"arguments":{"amount":1}}`)}
 	for i := range scanLookback + 1 {
 		time.Sleep(time.Millisecond)
-		must(other.Ask(w.Context(), api.Ask{ID: fmt.Sprint("other-", i), Intent: intent}))
-		must(other.Withdraw(w.Context(), api.Withdrawal{ID: fmt.Sprint("other-", i)}))
+		must.Value(other.Ask(w.Context(), api.Ask{ID: fmt.Sprint("other-", i), Intent: intent}))
+		must.Value(other.Withdraw(w.Context(), api.Withdrawal{ID: fmt.Sprint("other-", i)}))
 	}
 }
 
@@ -55,7 +56,7 @@ func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
 					w.pass(time.Minute) // it runs, and nobody receives the outcome
 					w.stop()
 					w.pass(60 * day)
-					if must(w.gate.Store().Purge(w.Context(), 100)).Operations == 0 {
+					if must.Value(w.gate.Store().Purge(w.Context(), 100)).Operations == 0 {
 						w.Fatal("the first request wasn't purged")
 					}
 					w.addFinishedCalls()

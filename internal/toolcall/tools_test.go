@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -33,7 +34,8 @@ func TestCallRunsDespiteASlowListWithAnEmptyCursor(t *testing.T) {
 				}
 				return nil, &Error{Code: CodeParams}
 			}
-			result := must(w.holder.Call(w.Context(), Call{Params: paramsOf("credit", `{"amount":1}`), Server: server}))
+			result := must.Value(w.holder.Call(w.Context(),
+				Call{Params: paramsOf("credit", `{"amount":1}`), Server: server}))
 			w.equal(name, textOf(Fields(result)), "done")
 		})
 	}

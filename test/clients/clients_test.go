@@ -23,16 +23,10 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/idempotency"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/pawltest"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // stripeError writes the error format that stripe-node recognizes. That client treats any other JSON as a result.
 func stripeError(w http.ResponseWriter, _ *http.Request, p idempotency.Problem) {
@@ -175,16 +169,16 @@ func need(t *testing.T, program string) {
 func TestStripeNodeRetriesActOnce(t *testing.T) {
 	need(t, "node")
 	folder, err := filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "clients"))
-	must(t, err)
+	must.Succeed(t, err)
 	if _, err := os.Stat(filepath.Join(folder, "installed")); err != nil {
 		needtest.Missing(t, "stripe-node isn't installed; run make setup")
 	}
 	a := newAPI(t)
 	_, port, err := net.SplitHostPort(a.Listener.Addr().String())
-	must(t, err)
+	must.Succeed(t, err)
 	var got map[string]string
 	out := run(t, []string{"NODE_PATH=" + filepath.Join(folder, "node_modules")}, "node", "stripe.cjs", port)
-	must(t, json.Unmarshal([]byte(out), &got))
+	must.Succeed(t, json.Unmarshal([]byte(out), &got))
 	want := map[string]string{
 		"lost":   "action 1, replayed",
 		"busy":   "action 1",
@@ -203,7 +197,8 @@ func TestStripeNodeRetriesActOnce(t *testing.T) {
 func TestCurlRetriesActOnce(t *testing.T) {
 	need(t, "curl")
 	invoice := filepath.Join(t.TempDir(), "invoice.txt")
-	must(t, os.WriteFile(invoice, bytes.Repeat([]byte("book"), 1<<19), 0o600)) // large enough for Expect: 100-continue
+	// large enough for Expect: 100-continue
+	must.Succeed(t, os.WriteFile(invoice, bytes.Repeat([]byte("book"), 1<<19), 0o600))
 	for trouble, c := range map[string]struct {
 		commands, tries int
 		want            string

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -50,9 +51,10 @@ func TestConsoleWorksInChromium(t *testing.T) {
 	run := func(nginx, name string, args ...string) ([]byte, error) {
 		c := exec.CommandContext(t.Context(), name, args...)
 		c.Dir = folder
-		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser, "REPOSITORY="+must(filepath.Abs("../..")))
+		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser,
+			"REPOSITORY="+must.Value(filepath.Abs("../..")))
 		c.Env = append(c.Env, "NGINX="+nginx)
-		must(c.StdinPipe()) // a script ends when this process does
+		must.Value(c.StdinPipe()) // a script ends when this process does
 		return c.CombinedOutput()
 	}
 	if out, err := run("", "npm", "ci", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts"); err != nil {
@@ -72,7 +74,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 	scripts(t, "", "pages", "actions", "inbox", "history", "team", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
-		scripts(t, must(exec.LookPath("nginx")), "actions", "signin")
+		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")
 	})
 }
 
@@ -81,7 +83,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 func chromium() string {
 	shell, err := exec.LookPath("chromium-headless-shell")
 	if err != nil || needtest.Long() {
-		return must(exec.LookPath("chromium"))
+		return must.Value(exec.LookPath("chromium"))
 	}
 	return shell
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // requesterID returns the principal of one of withBusyDay's requesters, in an identity provider's format.
@@ -17,7 +18,7 @@ func requesterID(n int) string {
 func cardRefund(cents any, currency, order string) api.Intent {
 	return api.Intent{
 		Kind:    "card.refund",
-		Details: must(json.Marshal(map[string]any{"amount": cents, "currency": currency, "order": order})),
+		Details: must.Value(json.Marshal(map[string]any{"amount": cents, "currency": currency, "order": order})),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // withHistory adds 300 requests over 25 days. Bob and Dana take turns, and every 25th approved action never runs.
@@ -54,7 +55,7 @@ func (s *site) listPeople(list ...approvals.Person) {
 
 // column returns the values in one column of a download, without consecutive repeats.
 func (p page) column(name string) (values []string) {
-	rows := must(csv.NewReader(strings.NewReader(p.says(200).Body.String())).ReadAll())
+	rows := must.Value(csv.NewReader(strings.NewReader(p.says(200).Body.String())).ReadAll())
 	for _, row := range rows[1:] {
 		values = append(values, row[slices.Index(rows[0], name)])
 	}
@@ -133,11 +134,11 @@ func TestExportHasEveryPlainAmountAndCountsTheOthers(t *testing.T) {
 			t.Errorf("%s has the amounts %q", file, got)
 		}
 	}
-	request := must(http.NewRequestWithContext(t.Context(), http.MethodGet, s.serve()+"/v1/approvals.csv", nil))
+	request := must.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, s.serve()+"/v1/approvals.csv", nil))
 	request.Header.Set("Authorization", "Bearer audrey")
-	response := must(http.DefaultClient.Do(request))
+	response := must.Value(http.DefaultClient.Do(request))
 	defer response.Body.Close()
-	must(io.Copy(io.Discard, response.Body))
+	must.Value(io.Copy(io.Discard, response.Body))
 	if got := response.Trailer.Get(api.MissingAmountsField); got != "1" {
 		t.Errorf("the trailer is %q", got)
 	}

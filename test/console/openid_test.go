@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -125,10 +126,10 @@ func TestStoreKeyAloneCannotForgeSession(t *testing.T) {
 		if err != nil {
 			s.Fatal(err)
 		}
-		aead := must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key))))
+		aead := must.Value(cipher.NewGCMWithRandomNonce(must.Value(aes.NewCipher(key))))
 		name := fmt.Sprintf("pawl-%.4x-session", sha256.Sum256(append([]byte(prefix), key...)))
 		with := func(proof claims) reader {
-			plain := must(json.Marshal(claims{"Value": proof, "Until": time.Now().Unix() + 60}))
+			plain := must.Value(json.Marshal(claims{"Value": proof, "Until": time.Now().Unix() + 60}))
 			r := s.reader()
 			r.header.Set("Cookie",
 				"__Host-"+name+"0="+base64.RawURLEncoding.EncodeToString(aead.Seal(nil, nil, plain, []byte(name))))
@@ -338,7 +339,7 @@ func TestSeveralTabs(t *testing.T) {
 		for i := range 60 {
 			tabs = append(tabs, bob.get("sign-in/openid?next="+url.QueryEscape(fmt.Sprint("operations?q=", i))))
 		}
-		if n := len(bob.jar.Cookies(must(url.Parse("https://pawl.example/")))); n != 20 {
+		if n := len(bob.jar.Cookies(must.Value(url.Parse("https://pawl.example/")))); n != 20 {
 			s.Errorf("the browser has %d cookies", n)
 		}
 		// The first tabs have lost their cookies, but the person is signed in by then.

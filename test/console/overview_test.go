@@ -11,12 +11,13 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
 func (s *site) autoApprove(name string) {
 	intent := money("coupon.send", "5.00", name)
-	must(s.as("alice").Ask(s.Context(), api.Ask{ID: name, Intent: intent}))
+	must.Value(s.as("alice").Ask(s.Context(), api.Ask{ID: name, Intent: intent}))
 	s.run("grant", name, intent, api.Succeeded)
 }
 
@@ -81,7 +82,7 @@ func TestOverviewCountsOnlyWhatViewerCanRead(t *testing.T) {
 		p := s.signIn(viewer).get("health").says(200, "!cut off", fmt.Sprint("Approved, not started", want["approved"]))
 		got := map[string]int{}
 		for bar := range slices.Chunk(p.all(`, (\S*approved|denied|expired)(?: undecided)?: (\d+)</title>`), 2) {
-			got[bar[0]] += must(strconv.Atoi(bar[1]))
+			got[bar[0]] += must.Value(strconv.Atoi(bar[1]))
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("%s sees %v, want %v", viewer, got, want)

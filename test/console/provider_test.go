@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/pawl-go/pawl/console"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/jwtauth"
 	"github.com/pawl-go/pawl/service"
 )
@@ -62,7 +63,7 @@ func (s *site) withProvider(secret string) *provider {
 		Scopes:   "groups",
 		Rights:   map[string][]service.Right{"lead": {service.Approve, service.Operate, service.Revoke}},
 	}
-	err := os.WriteFile(p.settings.Keys, must(json.Marshal(p.keySet())), 0o600)
+	err := os.WriteFile(p.settings.Keys, must.Value(json.Marshal(p.keySet())), 0o600)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -77,8 +78,8 @@ func (s *site) withProvider(secret string) *provider {
 func (p *provider) apply() {
 	o := p.options
 	o.Claims = &p.settings
-	o.Authenticate = must(jwtauth.New(p.settings))
-	p.site.console = must(console.New(p.site.api, console.Options{
+	o.Authenticate = must.Value(jwtauth.New(p.settings))
+	p.site.console = must.Value(console.New(p.site.api, console.Options{
 		URL: "https://pawl.example" + prefix, OpenID: &o, Lifetime: p.lifetime,
 	}))
 }
@@ -116,7 +117,7 @@ func (p *provider) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func reply(w http.ResponseWriter, value any) { must(w.Write(must(json.Marshal(value)))) }
+func reply(w http.ResponseWriter, value any) { must.Value(w.Write(must.Value(json.Marshal(value)))) }
 
 func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 	asked := p.codes[r.FormValue("code")]
@@ -138,9 +139,9 @@ func (p *provider) sign(more claims) string {
 	all := claims{"iss": issuer, "aud": "console", "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(all, more)
 	maps.Copy(all, p.idToken)
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: p.key}, nil))
-	signed := must(signer.Sign(must(json.Marshal(all))))
-	return must(signed.CompactSerialize())
+	signer := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: p.key}, nil))
+	signed := must.Value(signer.Sign(must.Value(json.Marshal(all))))
+	return must.Value(signed.CompactSerialize())
 }
 
 // browser returns a reader whose requests are navigations.
@@ -173,7 +174,7 @@ func askedBy(p page) url.Values {
 	if !found {
 		p.Fatalf("%s doesn't lead to the provider: %d %s", p.address, p.Code, p.text())
 	}
-	return must(url.ParseQuery(query))
+	return must.Value(url.ParseQuery(query))
 }
 
 // click follows the page's link to the provider.

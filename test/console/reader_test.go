@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // reader calls the console's handler as a browser without JavaScript would, and uses no network.
@@ -26,7 +28,7 @@ type page struct {
 	address string
 }
 
-func (s *site) reader() reader { return reader{s, must(cookiejar.New(nil)), http.Header{}} }
+func (s *site) reader() reader { return reader{s, must.Value(cookiejar.New(nil)), http.Header{}} }
 
 func (s *site) signIn(token string) reader {
 	r := s.reader()

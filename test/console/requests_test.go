@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -171,7 +172,7 @@ func TestTicketLink(t *testing.T) {
 	}); err == nil {
 		t.Error("a link whose host the requester chooses was accepted")
 	}
-	must(console.New(s.api, console.Options{
+	must.Value(console.New(s.api, console.Options{
 		URL: prefix, Tokens: true, Sentences: map[string]string{"a": "Pay {cents(amount)}"},
 	}))
 	if !strings.Contains(s.log.String(), "placeholder={cents(amount)}") {

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/jwtauth"
 	"github.com/pawl-go/pawl/service"
 )
@@ -23,7 +24,7 @@ func TestSessionEndsWithLifetimeOrToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		bob, carol, link := s.signIn("bob"), s.signIn("carol"), s.console.SignInLink("bob")
-		s.console = must(console.New(s.api, console.Options{URL: prefix, Tokens: true})) // another instance
+		s.console = must.Value(console.New(s.api, console.Options{URL: prefix, Tokens: true})) // another instance
 		time.Sleep(12*time.Hour - time.Second)
 		s.reader().get(link+"&next=health").says(200, "Median time")
 		newSite(t).reader().get(link).says(403)
@@ -80,7 +81,7 @@ func TestSignInUsesSecureCookiesAndSafeRedirects(t *testing.T) {
 func TestOnlyConfiguredSignInMethodsWork(t *testing.T) {
 	s := newSite(t)
 	bob := s.signIn("bob")
-	s.console = must(console.New(s.api, console.Options{URL: prefix, User: func(
+	s.console = must.Value(console.New(s.api, console.Options{URL: prefix, User: func(
 		r *http.Request,
 	) (service.Credential, error) {
 		return s.tokens.Authenticate(r.Context(), r.Header.Get("User"))
@@ -96,12 +97,13 @@ func TestOnlyConfiguredSignInMethodsWork(t *testing.T) {
 func TestTokenStaysSecret(t *testing.T) {
 	for class, status := range map[driver.Class]int{driver.ErrRefused: 403, driver.ErrUnavailable: 503} {
 		s := newSite(t)
-		api := must(service.New(t.Context(), must(pawl.New(t.Context(), s.store, &pawl.Config{Passive: true})),
+		api := must.Value(service.New(t.Context(),
+			must.Value(pawl.New(t.Context(), s.store, &pawl.Config{Passive: true})),
 			func(_ context.Context, token string) (service.Credential, error) {
 				return service.Credential{}, driver.Errorf(class, "%s is odd", token)
 			}, &service.Options{Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
 		api.Stop()
-		s.console = must(console.New(api, console.Options{URL: prefix, Tokens: true}))
+		s.console = must.Value(console.New(api, console.Options{URL: prefix, Tokens: true}))
 		p := s.reader().send("POST", "sign-in", url.Values{"token": {"s3cret"}}).says(status)
 		if log := s.log.String(); strings.Contains(log+p.Body.String(), "s3cret") || !strings.Contains(log, "is odd") {
 			t.Error(log)
@@ -144,7 +146,7 @@ func TestNewValidatesOptions(t *testing.T) {
 		"/": "/health", "https://pawl.example/a/b": "/a/b/health", "/stripped/": "/health", "/c": "/c",
 	} {
 		w := httptest.NewRecorder()
-		must(console.New(s.api, console.Options{URL: address, Tokens: true})).
+		must.Value(console.New(s.api, console.Options{URL: address, Tokens: true})).
 			ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		if w.Code != http.StatusUnauthorized {
 			t.Errorf("%s at %s: status %d", path, address, w.Code)

@@ -21,6 +21,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/storetest"
@@ -62,25 +63,18 @@ func (s *store) Scan(ctx context.Context, scan driver.Scan) ([]driver.Brief, err
 	return rows, cmp.Or(err, s.onScan(len(rows)))
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func newSite(t *testing.T) *site {
 	s := &site{T: t, tokens: service.Tokens{}, tenant: "acme", ids: map[string]string{}}
 	s.store = &store{
-		must(memstore.New(&memstore.Options{Realm: "production", Now: s.clock.Now})),
+		must.Value(memstore.New(&memstore.Options{Realm: "production", Now: s.clock.Now})),
 		func() driver.Facts {
 			return driver.Facts{Guarantee: "a used grant survives a crash", Settings: []string{"fsync = on"}}
 		},
 		func(int) error { return nil },
 	}
 	config := pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
-	gate := must(pawl.New(t.Context(), s.store, &config))
-	desk := must(approvals.New(t.Context(), gate,
+	gate := must.Value(pawl.New(t.Context(), s.store, &config))
+	desk := must.Value(approvals.New(t.Context(), gate,
 		approvals.Rule{Kind: "credit.create", AnswerWithin: time.Hour, MaxWaiting: 200},
 		approvals.Rule{Kind: "card.refund", UpTo: "50000 eur", Role: "lead", AnswerWithin: 50 * time.Minute},
 		approvals.Rule{Kind: "card.refund", People: 2, Role: "lead", AnswerWithin: 50 * time.Minute},
@@ -91,12 +85,12 @@ func newSite(t *testing.T) *site {
 		approvals.Rule{Kind: "payout.send", People: 2},
 		approvals.Rule{Kind: "tool.call", AnswerWithin: 9 * time.Minute}))
 	s.desk = desk
-	s.gates = must(access.New(t.Context(), gate, nil, config, nil)).WithDesk(desk)
-	s.api = must(service.New(t.Context(), gate, s.tokens.Authenticate,
+	s.gates = must.Value(access.New(t.Context(), gate, nil, config, nil)).WithDesk(desk)
+	s.api = must.Value(service.New(t.Context(), gate, s.tokens.Authenticate,
 		&service.Options{Approvals: desk, Logger: config.Logger}))
 	s.api.Stop() // its checks of the store would race with a test that sets the facts
 	t.Cleanup(func() { _ = gate.Close() })
-	s.console = must(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
+	s.console = must.Value(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
 		"credit.create": "Credit {money(amount, currency)} to account {account}",
 		"card.refund":   "Refund {cents(amount, currency)} for order {order}",
 		"refund.create": "Refund {amount} {currency} to account {account}",
@@ -153,7 +147,7 @@ func (s *site) as(name string) *access.Session {
 func money(kind, amount, account string) api.Intent {
 	return api.Intent{
 		Kind:    kind,
-		Details: must(json.Marshal(map[string]string{"amount": amount, "currency": "USD", "account": account})),
+		Details: must.Value(json.Marshal(map[string]string{"amount": amount, "currency": "USD", "account": account})),
 	}
 }
 
@@ -168,20 +162,20 @@ func (s *site) ask(who, name string, i api.Intent, why string) {
 }
 
 func (s *site) answer(who, name string, yes bool, why string) {
-	r := must(s.as(who).Review(s.Context(), name, nil))
-	must(s.as(who).Answer(s.Context(), api.Answer{Seen: r.Seen, Approve: &yes, Why: why}))
+	r := must.Value(s.as(who).Review(s.Context(), name, nil))
+	must.Value(s.as(who).Answer(s.Context(), api.Answer{Seen: r.Seen, Approve: &yes, Why: why}))
 }
 
 func (s *site) issue(name string, i api.Intent) {
 	a := api.Approval{ID: name, Intent: i}
 	a.For.Principal, a.For.Tenant = "alice", s.tenant
-	must(s.as("dana").Issue(s.Context(), a))
+	must.Value(s.as("dana").Issue(s.Context(), a))
 	s.ids[name] = rules.GrantOperationID(s.store.Identity(), s.tenant, name).String()
 }
 
 // run starts an operation under a grant or a key, and reports an outcome unless that is empty.
 func (s *site) run(under, name string, i api.Intent, outcome string) {
-	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
+	task := must.Value(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
 		Request: api.Request{Under: api.Under{under: name}, Intent: &i},
 	}))
 	if s.ids[name] = task.Operation.ID; outcome != "" {
@@ -194,11 +188,12 @@ func (s *site) report(task api.Task, outcome string) {
 	if outcome == api.Succeeded {
 		out = api.Outcome{Status: outcome, Result: "cr_8812"}
 	}
-	must(s.as("alice").ReportTask(s.Context(), task.Operation.ID, api.TaskReport{Token: task.Task.Token, Outcome: out}))
+	must.Value(s.as("alice").ReportTask(s.Context(), task.Operation.ID,
+		api.TaskReport{Token: task.Task.Token, Outcome: out}))
 }
 
 func (s *site) observe(name string, i api.Intent, out api.Outcome) {
-	must(s.as("billing").Observe(s.Context(), s.ids[name], api.Observation{Intent: i, Outcome: out}))
+	must.Value(s.as("billing").Observe(s.Context(), s.ids[name], api.Observation{Intent: i, Outcome: out}))
 }
 
 func (s *site) erase(who, name string) {
@@ -240,7 +235,7 @@ func (s *site) withStories() *site {
 	s.run("grant", "lost", lost, "")
 	for _, outcome := range []string{api.Unknown, api.Unknown, api.NeedsReconciliation} {
 		s.clock.Advance(2 * time.Minute)
-		s.report(must(s.as("worker").RecoverTasks(s.Context(),
+		s.report(must.Value(s.as("worker").RecoverTasks(s.Context(),
 			api.Recovery{Kinds: []string{lost.Kind}, Limit: 1}))[0], outcome)
 	}
 	s.run("key", "stalled", refund("19.40"), "")
@@ -260,7 +255,7 @@ func (s *site) withStories() *site {
 
 // withHostileText adds hostileText to every field that a user controls.
 func (s *site) withHostileText() *site {
-	details := must(json.Marshal(map[string]any{
+	details := must.Value(json.Marshal(map[string]any{
 		"amount": hostileText, "currency": "USD", "account": "A", hostileText: strings.Repeat("W", 1100) + "END",
 	}))
 	s.ask(hostileText, "request"+hostileText, api.Intent{Kind: "payout.send", Details: details}, hostileText)

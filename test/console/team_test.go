@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -64,7 +65,7 @@ func TestEachStateHasOneLabel(t *testing.T) {
 	}
 	bob := s.signIn("bob")
 	s.answer("dana", "denied", false, "")
-	must(s.as("alice").Withdraw(t.Context(), api.Withdrawal{ID: "withdrawn"}))
+	must.Value(s.as("alice").Withdraw(t.Context(), api.Withdrawal{ID: "withdrawn"}))
 	bob.get("requests/{stopped}/revoke").submit("reason", "fraud")
 	s.answer("dana", "approved", true, "")
 	s.answer("dana", "in progress", true, "")
@@ -84,7 +85,8 @@ func TestEachStateHasOneLabel(t *testing.T) {
 
 func TestFormsFromConfiguredOriginPassProxy(t *testing.T) {
 	s := newSite(t)
-	s.console = must(console.New(s.api, console.Options{URL: "https://Public.example:443" + prefix, Tokens: true}))
+	s.console = must.Value(console.New(s.api,
+		console.Options{URL: "https://Public.example:443" + prefix, Tokens: true}))
 	for origin, want := range map[string]int{
 		"https://public.example": 200, "http://public.example": 403, "https://public.example:8443": 403, "null": 403,
 	} {

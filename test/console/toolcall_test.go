@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func toolCall(arguments string) api.Intent {
@@ -34,11 +35,11 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 	s.answer("bob", "first", true, "")
 	bob.get("requests/{first}").says(200, "!canceled")
 
-	task := must(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
+	task := must.Value(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
 		Request: api.Request{Under: api.Under{"grant": "first"}},
 	}))
 	failure := api.Outcome{Status: "needs_reconciliation", Reason: rules.ToolError + "no such folder"}
-	must(s.as("alice").ReportTask(s.Context(), task.Operation.ID,
+	must.Value(s.as("alice").ReportTask(s.Context(), task.Operation.ID,
 		api.TaskReport{Token: task.Task.Token, Outcome: failure}))
 	if got := bob.get("operations/{first}").all(names); !slices.Equal(got, fields) {
 		t.Errorf("the operation has the fields %q", got)

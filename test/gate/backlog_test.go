@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/storetest"
 )
@@ -62,25 +63,18 @@ func (c ticketCloser) Perform(_ context.Context, call pawl.Call[ticket]) (pawl.O
 	return pawl.Succeeded("closed"), nil
 }
 
-func (b *backlog) check(err error) {
-	b.t.Helper()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-}
-
 func newBacklog(t *testing.T, rule approvals.Rule) *backlog {
 	b := &backlog{t: t, clock: &storetest.Clock{}}
 	var err error
 	b.Store, err = memstore.New(&memstore.Options{Now: b.clock.Now})
-	b.check(err)
+	must.Succeed(b.t, err)
 	config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
 	b.gate, err = pawl.New(t.Context(), b, config, pawl.Handle(ticketCloser{b}))
-	b.check(err)
+	must.Succeed(b.t, err)
 	t.Cleanup(func() { _ = b.gate.Close() })
 	rule.Kind = ticket{}.Kind()
 	b.desk, err = approvals.New(t.Context(), b.gate, rule)
-	b.check(err)
+	must.Succeed(b.t, err)
 	return b
 }
 
@@ -91,7 +85,7 @@ func (b *backlog) submit(tenant string, from, to int) {
 			ID: fmt.Sprint(n), For: pawl.Caller{Principal: "alice", Tenant: tenant}, Intent: ticket{n},
 		}
 		if _, err := b.desk.Ask(b.t.Context(), r); driver.ClassOf(err) != driver.ErrPending {
-			b.check(err)
+			must.Succeed(b.t, err)
 		}
 		b.clock.Advance(time.Second / 10)
 	}
@@ -101,7 +95,7 @@ func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
 	const approved = 1000
 	b := newBacklog(t, approvals.Rule{Free: true})
 	b.submit("", 0, approved)
-	b.check(b.gate.Recover(t.Context()))
+	must.Succeed(b.t, b.gate.Recover(t.Context()))
 	if len(b.performed) != approved {
 		t.Fatalf("%d of %d actions ran", len(b.performed), approved)
 	}
@@ -123,12 +117,12 @@ func TestWorkersGetTheOldestActionsThatNobodyHasStarted(t *testing.T) { // [Q9]
 	for i := range servers {
 		var err error
 		servers[i], err = core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil)
-		b.check(err)
+		must.Succeed(b.t, err)
 		defer servers[i].Close()
 	}
 	for n := range 20 { // each server has read ahead to the actions that the other one then admits
 		tasks, err := servers[n%2].RecoverTasks(t.Context(), []string{ticket{}.Kind()}, "worker", 1)
-		b.check(err)
+		must.Succeed(b.t, err)
 		if len(tasks) != 1 || tasks[0].Operation.Use.Name != fmt.Sprint(n) {
 			t.Fatalf("poll %d returned %d tasks, want only the action %d", n, len(tasks), n)
 		}
@@ -142,7 +136,7 @@ func TestNotificationOfPendingRequestOvertakesTheHistory(t *testing.T) {
 	b.submit("", 200, 201)
 	taken, _, err := desk.OutboxOf(b).Take(t.Context(),
 		desk.Audience{Events: []string{driver.EventRequestWaiting}}, 16, time.Minute)
-	b.check(err)
+	must.Succeed(b.t, err)
 	if len(taken) != 16 || taken[0].Name != "200" || taken[1].Name != "0" {
 		t.Errorf("the first batch is %+v, want the pending request and then the oldest", taken)
 	}
@@ -151,17 +145,17 @@ func TestNotificationOfPendingRequestOvertakesTheHistory(t *testing.T) {
 func TestFilteredListFindsOldOperationsInBoundedSteps(t *testing.T) {
 	b := newBacklog(t, approvals.Rule{Free: true})
 	b.submit("small", 0, 3)
-	b.check(b.gate.Recover(t.Context()))
+	must.Succeed(b.t, b.gate.Recover(t.Context()))
 	for n := range 2500 {
 		b.clock.Advance(time.Millisecond)
 		_, err := b.Revoke(t.Context(), driver.Revocation{
 			StoreID: b.Identity().StoreID, ID: driver.OperationID{0, byte(n >> 8), byte(n), 1},
 		})
-		b.check(err)
+		must.Succeed(b.t, err)
 	}
 	f := admin.Filter{Tenants: []string{"small"}, Limit: 2}
 	first, next, err := admin.List(t.Context(), b, f)
-	b.check(err)
+	must.Succeed(b.t, err)
 	f.Cursor = next
 	second, next, err := admin.List(t.Context(), b, f)
 	if len(first) != 2 || len(second) != 1 || next != "" || err != nil {
@@ -178,7 +172,7 @@ func TestShortPageRevealsNoRequestOfAnotherTenant(t *testing.T) { // [S1]
 	var f approvals.Filter
 	f.For = "alice"
 	page, next, err := b.desk.List(t.Context(), pawl.Caller{Principal: "alice", Tenant: "small"}, f)
-	b.check(err)
+	must.Succeed(b.t, err)
 	position, err := driver.ParseCursor(next[len("others."):])
 	if len(page) != 0 || position != (driver.Position{At: position.At.Truncate(time.Second)}) || err != nil {
 		t.Errorf("the first page has %d requests, and its cursor is %+v; error = %v", len(page), position, err)
@@ -200,7 +194,7 @@ func TestFullPageRevealsNoRequestOfAnotherTenant(t *testing.T) { // [S1]
 	b.submit("small", 150, 151)
 	page, next, err := b.desk.List(t.Context(), pawl.Caller{Principal: "alice", Tenant: "small"},
 		approvals.Filter{For: "alice", Limit: 1})
-	b.check(err)
+	must.Succeed(b.t, err)
 	position, err := driver.ParseCursor(next[len("others."):])
 	if len(page) != 1 || position.ID.String() != page[0].OperationID || err != nil {
 		t.Errorf("the cursor names %v, and the page is %+v; error = %v", position.ID, page, err)
@@ -217,7 +211,7 @@ func TestUnsentRequestFailsBehindManyStuckOperations(t *testing.T) { // [B4]
 			Intent: driver.Intent{Kind: rules.KindHTTPRequest, Details: `{"fingerprint":"1"}`}, Terms: driver.TermsNone,
 			Lease: time.Second, CallWindow: time.Minute, Permission: permission,
 		})
-		b.check(err)
+		must.Succeed(b.t, err)
 		b.clock.Advance(time.Millisecond)
 		return o.ID
 	}
@@ -227,7 +221,7 @@ func TestUnsentRequestFailsBehindManyStuckOperations(t *testing.T) { // [B4]
 	unsent := admit(1100, false)
 	b.clock.Advance(time.Hour)
 	core.Unseal(b.gate).AwaitClients()
-	b.check(b.gate.Recover(t.Context()))
+	must.Succeed(b.t, b.gate.Recover(t.Context()))
 	if k, err := b.Find(t.Context(), unsent); err != nil || k.Operation.Status != driver.Failed {
 		t.Errorf("the operation is %+v; error = %v", k.Operation, err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/mongostore"
@@ -40,13 +41,6 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // shortRetention makes the whole history overdue, as after an operator has shortened the retention.
 func shortRetention() timings.Timings {
 	return timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // age turns the values of an action's rows into those of another, older action.
@@ -124,17 +118,17 @@ func onSQLite(t *testing.T) database {
 	}
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store, err := sqlitestore.Open(t.Context(), path, &sqlitestore.Options{Timings: shortRetention(), Logger: quiet()})
-	must(t, err)
+	must.Succeed(t, err)
 	read := func() (bytes int64) {
 		text, err := os.ReadFile("/proc/self/io")
-		must(t, err)
+		must.Succeed(t, err)
 		_, err = fmt.Sscanf(string(text), "rchar: %d", &bytes)
-		must(t, err)
+		must.Succeed(t, err)
 		return bytes / 4096
 	}
 	add := func(copies []age) {
 		db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
-		must(t, err)
+		must.Succeed(t, err)
 		defer db.Close()
 		for _, table := range tables() {
 			copySQLiteRow(t, db, "pawl_"+table, copies)
@@ -145,23 +139,23 @@ func onSQLite(t *testing.T) database {
 
 func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
 	tx, err := db.BeginTx(t.Context(), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	columns := 0
-	must(t, tx.QueryRowContext(t.Context(), "SELECT count(*) FROM pragma_table_info(?)", table).Scan(&columns))
+	must.Succeed(t, tx.QueryRowContext(t.Context(), "SELECT count(*) FROM pragma_table_info(?)", table).Scan(&columns))
 	row, targets := make([]any, columns), make([]any, columns)
 	for i := range row {
 		targets[i] = &row[i]
 	}
-	must(t, tx.QueryRowContext(t.Context(), "SELECT * FROM "+table+" WHERE id = ?", copies[0].original[:]).
+	must.Succeed(t, tx.QueryRowContext(t.Context(), "SELECT * FROM "+table+" WHERE id = ?", copies[0].original[:]).
 		Scan(targets...))
 	insert, err := tx.PrepareContext(t.Context(),
 		"INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columns-1)+")")
-	must(t, err)
+	must.Succeed(t, err)
 	for _, a := range copies {
 		_, err := insert.ExecContext(t.Context(), a.applyAll(row)...)
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, tx.Commit())
+	must.Succeed(t, tx.Commit())
 }
 
 // onPostgreSQL counts the buffers that statements have read.
@@ -170,32 +164,32 @@ func onPostgreSQL(t *testing.T) database {
 		map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
 	dsn := server.Database(t)
 	store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: quiet()})
-	must(t, err)
+	must.Succeed(t, err)
 	conn, err := pgx.Connect(t.Context(), pgtest.With(dsn, "postgres"))
-	must(t, err)
+	must.Succeed(t, err)
 	exec := func(sql string) {
 		_, err := conn.Exec(t.Context(), sql)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	exec("CREATE EXTENSION pg_stat_statements")
 	read := func() (buffers int64) {
 		const sql = "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements(false)"
-		must(t, conn.QueryRow(t.Context(), sql).Scan(&buffers))
+		must.Succeed(t, conn.QueryRow(t.Context(), sql).Scan(&buffers))
 		return buffers
 	}
 	add := func(copies []age) {
 		for _, table := range tables() {
 			rows, err := conn.Query(t.Context(), "SELECT * FROM pawl."+table+" WHERE id = $1", copies[0].original)
-			must(t, err)
+			must.Succeed(t, err)
 			var columns []string
 			for _, field := range rows.FieldDescriptions() {
 				columns = append(columns, field.Name)
 			}
 			row, err := pgx.CollectExactlyOneRow(rows, func(r pgx.CollectableRow) ([]any, error) { return r.Values() })
-			must(t, err)
+			must.Succeed(t, err)
 			_, err = conn.CopyFrom(t.Context(), pgx.Identifier{"pawl", table}, columns,
 				pgx.CopyFromSlice(len(copies), func(i int) ([]any, error) { return copies[i].applyAll(row), nil }))
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		exec("VACUUM ANALYZE")
 	}
@@ -210,7 +204,7 @@ func onMongoDB(t *testing.T) database {
 	primary := mongotest.Lab{TB: t}.Set("set", 1).Members[0]
 	uri := mongotest.URI(primary)
 	store, err := mongostore.Open(t.Context(), uri, &mongostore.Options{Timings: shortRetention(), Logger: quiet()})
-	must(t, err)
+	must.Succeed(t, err)
 	read := func() int64 {
 		counts := primary.Insist(`{"serverStatus": 1}`).Lookup("metrics", "queryExecutor").Document()
 		return counts.Lookup("scanned").AsInt64() + counts.Lookup("scannedObjects").AsInt64()
@@ -220,14 +214,14 @@ func onMongoDB(t *testing.T) database {
 		rows := primary.Client.Database(store.Database().Name()).Collection("pawl")
 		if row == nil {
 			id := bson.Binary{Subtype: bson.TypeBinaryUUID, Data: copies[0].original[:]}
-			must(t, rows.FindOne(t.Context(), bson.D{{Key: "_id", Value: id}}).Decode(&row))
+			must.Succeed(t, rows.FindOne(t.Context(), bson.D{{Key: "_id", Value: id}}).Decode(&row))
 		}
 		documents := make([]any, len(copies))
 		for i, a := range copies {
 			documents[i] = a.apply(row)
 		}
 		_, err := rows.InsertMany(t.Context(), documents, options.InsertMany().SetBypassDocumentValidation(true))
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	return database{store: store, url: uri, read: read, noise: 1500, add: add} // the planner tries several indexes
 }

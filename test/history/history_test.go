@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
@@ -40,7 +41,7 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 			w := newWorld(t, open(t), program)
 			w.approveAndRun(originalName)
 			_, err := w.store.Purge(t.Context(), 1) // as a server does each minute; it notes that the request has ended
-			must(t, err)
+			must.Succeed(t, err)
 			empty := w.measureApprovals()
 			w.addHistory(0, smallHistory)
 			filled := w.measureApprovals()
@@ -100,7 +101,7 @@ type cost struct {
 func (w *world) measure() (costs []cost) {
 	measure := func(call string, run func()) {
 		_, err := w.store.Check(w.t.Context()) // its commit empties the page caches of SQLite's readers
-		must(w.t, err)
+		must.Succeed(w.t, err)
 		before := w.read()
 		run()
 		costs = append(costs, cost{call: call, read: w.read() - before})
@@ -118,7 +119,7 @@ func (w *world) measure() (costs []cost) {
 		measure("pawl "+command, func() { w.run(filled) })
 	}
 	for _, j := range jobs() {
-		measure(j.name, func() { must(w.t, j.run(w.t.Context(), w)) })
+		measure(j.name, func() { must.Succeed(w.t, j.run(w.t.Context(), w)) })
 	}
 	return costs
 }
@@ -126,7 +127,7 @@ func (w *world) measure() (costs []cost) {
 func TestTablesHaveEveryRouteAndCommand(t *testing.T) {
 	find := func(file, pattern string) (names []string) {
 		text, err := os.ReadFile(filepath.Join("..", "..", file))
-		must(t, err)
+		must.Succeed(t, err)
 		for _, found := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(text), -1) {
 			names = append(names, found[1])
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -76,18 +77,18 @@ approvals: [{kind: credit.create, max_waiting: 1000}, {kind: small.refund, free:
 func newWorld(t *testing.T, db database, program string) *world {
 	t.Cleanup(func() { _ = db.store.Close() })
 	gate, err := pawl.New(t.Context(), db.store, &pawl.Config{Passive: true, Logger: quiet()}, pawl.Handle(billing{}))
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = gate.Close() })
 	desk, err := approvals.New(t.Context(), gate,
 		approvals.Rule{Kind: "credit.create", MaxWaiting: 1000},
 		approvals.Rule{Kind: "small.refund", Free: true},
 		approvals.Rule{Kind: "mcp.read", Free: true})
-	must(t, err)
+	must.Succeed(t, err)
 	authenticate := func(_ context.Context, token string) (service.Credential, error) {
 		return credentialOf(strings.TrimRight(token, "0")), nil
 	}
 	server, err := service.New(t.Context(), gate, authenticate, &service.Options{Approvals: desk, Logger: quiet()})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(server.Stop)
 	pages, err := console.New(server, console.Options{
 		URL: "/",
@@ -95,11 +96,11 @@ func newWorld(t *testing.T, db database, program string) *world {
 			return authenticate(r.Context(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 		},
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	w := &world{database: db, t: t, gate: gate, api: server, console: pages, program: program, dir: t.TempDir()}
 	w.desk = desk
 	config := fmt.Sprintf(configuration, db.url, strings.Repeat("a", 64))
-	must(t, os.WriteFile(filepath.Join(w.dir, "pawl.yaml"), []byte(config), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(w.dir, "pawl.yaml"), []byte(config), 0o600))
 	return w
 }
 
@@ -195,7 +196,7 @@ func (w *world) fixture(state string) {
 
 func (w *world) decode(to any, call string) {
 	w.t.Helper()
-	must(w.t, json.Unmarshal([]byte(w.send(w.api, call)), to))
+	must.Succeed(w.t, json.Unmarshal([]byte(w.send(w.api, call)), to))
 }
 
 // ask creates a pending request, and returns what bob's decision must quote.

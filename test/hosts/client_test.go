@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 type object = map[string]any
@@ -51,8 +53,8 @@ func (l *laptop) connect(process *exec.Cmd) *client {
 	c := &client{
 		laptop:  l,
 		process: process,
-		input:   must(process.StdinPipe()),
-		output:  json.NewDecoder(must(process.StdoutPipe())),
+		input:   must.Value(process.StdinPipe()),
+		output:  json.NewDecoder(must.Value(process.StdoutPipe())),
 		results: map[int]result{},
 		shown:   map[int]bool{},
 	}

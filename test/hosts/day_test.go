@@ -18,6 +18,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // A scripted day of work has the same results with and without the proxy, and the user only has to approve [T1] [T2].
@@ -25,7 +26,7 @@ func TestScriptedDayHasSameResultsBehindTheProxy(t *testing.T) {
 	t.Parallel()
 	steps := shortScript()
 	if wholeRun() {
-		seed := must(strconv.ParseUint(cmp.Or(os.Getenv("PAWL_SEED"), "1"), 10, 64))
+		seed := must.Value(strconv.ParseUint(cmp.Or(os.Getenv("PAWL_SEED"), "1"), 10, 64))
 		t.Logf("PAWL_SEED=%d", seed)
 		steps = script(seed, 200)
 	}
@@ -149,7 +150,7 @@ var quotedError = regexp.MustCompile(`"` + rules.ToolError + `(\\.|[^"\\])*"`)
 func (a *agent) outcomeOf(r result) outcome {
 	text, note := r.texts()
 	if reason := quotedError.FindString(note); text == "" && reason != "" { // after a restart, only Pawl's note has it
-		text = strings.TrimPrefix(must(strconv.Unquote(reason)), rules.ToolError)
+		text = strings.TrimPrefix(must.Value(strconv.Unquote(reason)), rules.ToolError)
 	}
 	return outcome{Text: strings.ReplaceAll(text, a.project, "PROJECT"), Failed: r.IsError}
 }

@@ -21,6 +21,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // The guide's example works in each host, even if the approver takes minutes, and across a restart.
@@ -141,7 +142,8 @@ var block = regexp.MustCompile("(?s)(?:`(~/[^`]+|\\.[^`]+)`:\\s+)?```(\\w+)\n(.*
 
 // instructionsUnder returns the blocks of a section of the guide.
 func instructionsUnder(heading string) []instruction {
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), "## "+heading+"\n")
+	_, section, _ := strings.Cut(string(must.Value(os.ReadFile("../../docs/quickstarts/ai-agent.md"))),
+		"## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var all []instruction
 	for _, found := range block.FindAllStringSubmatch(section, -1) {
@@ -187,7 +189,7 @@ func (u *user) connectOverHTTP() {
 	proxy := u.command(pawlPath(), "mcp", "--forward-cancel", "--listen=127.0.0.1:0",
 		"--", "node_modules/.bin/dbhub", "--config", "write.toml")
 	proxy.Stderr = &u.screen
-	output := bufio.NewReader(must(proxy.StdoutPipe()))
+	output := bufio.NewReader(must.Value(proxy.StdoutPipe()))
 	u.ok(proxy.Start())
 	u.Cleanup(func() { _ = proxy.Wait() }) // the end of the test has killed it
 	address, err := output.ReadString('\n')
@@ -235,7 +237,7 @@ func (u *user) startCommand(c *exec.Cmd, keyboard io.Writer) process {
 			u.Fatal("the host has ended, and the model never saw the server's tools")
 		}
 		if turns == 0 {
-			must(io.WriteString(keyboard, keys[typed%len(keys)]))
+			must.Value(io.WriteString(keyboard, keys[typed%len(keys)]))
 			typed++
 		}
 		return turns > 0
@@ -302,7 +304,7 @@ func refund(order int) string {
 
 func (u *user) expectRefunds(want int, when string) {
 	u.Helper()
-	db := must(sql.Open("sqlite", filepath.Join(u.project, "shop.db")))
+	db := must.Value(sql.Open("sqlite", filepath.Join(u.project, "shop.db")))
 	defer db.Close()
 	var got int
 	u.ok(db.QueryRow("SELECT count(*) FROM refunds").Scan(&got))
@@ -361,7 +363,7 @@ func (u *user) requestAfterExit() approvals.Review {
 
 // proxyVariables returns the environment of the proxy that runs in the project, or nil.
 func (u *user) proxyVariables() []string {
-	for _, process := range must(filepath.Glob("/proc/[0-9]*")) {
+	for _, process := range must.Value(filepath.Glob("/proc/[0-9]*")) {
 		program, _ := os.Readlink(filepath.Join(process, "exe")) // it can have ended
 		folder, _ := os.Readlink(filepath.Join(process, "cwd"))
 		if program == pawlPath() && folder == u.project {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -24,7 +25,7 @@ import (
 var buildPawl func() string
 
 func TestMain(m *testing.M) {
-	folder := must(filepath.EvalSymlinks(must(os.MkdirTemp("", "pawl-hosts-"))))
+	folder := must.Value(filepath.EvalSymlinks(must.Value(os.MkdirTemp("", "pawl-hosts-"))))
 	defer os.RemoveAll(folder)
 	buildPawl = sync.OnceValue(func() string {
 		if out, err := exec.Command("go", "build", "-o", folder, "../../cmd/pawl").CombinedOutput(); err != nil {
@@ -35,13 +36,6 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // wholeRun reports whether the tests that take minutes run too. make hosts turns that on.
 func wholeRun() bool { return os.Getenv("PAWL_HOSTS") == "1" }
 
@@ -49,7 +43,7 @@ func wholeRun() bool { return os.Getenv("PAWL_HOSTS") == "1" }
 func installed(t *testing.T, name string) string {
 	t.Helper()
 	needtest.SecondTier(t, needtest.Languages)
-	folder := must(filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), name)))
+	folder := must.Value(filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), name)))
 	if _, err := os.Stat(filepath.Join(folder, "installed")); err != nil {
 		needtest.Missing(t, "%s isn't installed; run make setup, or for the hosts, make hosts", name)
 	}
@@ -69,7 +63,7 @@ func newLaptop(t *testing.T) *laptop {
 	node := filepath.Join(installed(t, "agents/node"), "bin")
 	l := &laptop{
 		T:       t,
-		home:    must(filepath.EvalSymlinks(t.TempDir())),
+		home:    must.Value(filepath.EvalSymlinks(t.TempDir())),
 		bin:     t.TempDir(),
 		servers: filepath.Join(installed(t, "hosts/servers"), "node_modules", ".bin"),
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // model is a scripted language model behind the four APIs that the hosts use. It is also the hosts' HTTP proxy and
@@ -98,7 +100,7 @@ func lastResult(value any) (found string) {
 	return found
 }
 
-func asJSON(v any) string { return string(must(json.Marshal(v))) }
+func asJSON(v any) string { return string(must.Value(json.Marshal(v))) }
 
 // prompt is a request to the model. Each API has the conversation in another field.
 type prompt struct {

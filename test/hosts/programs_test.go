@@ -4,6 +4,8 @@ package hosts
 
 import (
 	"path/filepath"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // host says how to run a host with the scripted model, and without updates and telemetry. All that concerns Pawl is in
@@ -117,7 +119,7 @@ func opencode() host {
 
 // path returns the host's program.
 func (h host) path(l *laptop) string {
-	found := must(filepath.Glob(filepath.Join(installed(l.T, "hosts/programs"), "node_modules", h.program)))
+	found := must.Value(filepath.Glob(filepath.Join(installed(l.T, "hosts/programs"), "node_modules", h.program)))
 	if len(found) == 0 {
 		l.Fatalf("%s has no program for this machine", h.name)
 	}

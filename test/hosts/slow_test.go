@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -64,13 +65,13 @@ func TestEscStopsTheQueuedCall(t *testing.T) {
 	u.model.follow(runOnce("copy" + inSameTurn + "delete"))
 	const interactive = "stty cols 120 rows 40; TERM=xterm exec claude --permission-mode default"
 	terminal := u.command("script", "-qfc", interactive, os.DevNull)
-	keyboard := must(terminal.StdinPipe())
+	keyboard := must.Value(terminal.StdinPipe())
 	host := u.startCommand(terminal, keyboard)
 	u.eventually("both requests", func() bool { return len(u.requests()) == 2 })
 	requests := u.requests()
 	u.approve(requests...)
 	u.eventually("the copy", func() bool { return u.calls() != "" })
-	must(keyboard.Write([]byte("\x1b")))
+	must.Value(keyboard.Write([]byte("\x1b")))
 	u.eventually("the note about the canceled copy", func() bool {
 		return strings.Contains(string(u.pawl("approvals", requests[1].ID)), requests[0].ID+", which was canceled")
 	})
@@ -89,13 +90,15 @@ func TestEscStopsTheQueuedCall(t *testing.T) {
 
 // useSlowServer follows the guide with these replacements, and makes its npx commands start the slow server.
 func (u *user) useSlowServer(oldNew ...string) {
-	u.ok(os.Symlink(must(filepath.Abs("testdata/slow-server.js")), filepath.Join(u.bin, "npx")))
+	u.ok(os.Symlink(must.Value(filepath.Abs("testdata/slow-server.js")), filepath.Join(u.bin, "npx")))
 	u.shell("echo working >agent; touch calls")
 	u.followGuideWith(oldNew...)
 }
 
 // calls returns the slow servers' log.
-func (u *user) calls() string { return string(must(os.ReadFile(filepath.Join(u.project, "calls")))) }
+func (u *user) calls() string {
+	return string(must.Value(os.ReadFile(filepath.Join(u.project, "calls"))))
+}
 
 // startAndStayOpen starts a host, and waits until it has sent the statements. The model's next turn never ends.
 func (u *user) startAndStayOpen(statements ...string) {

@@ -12,6 +12,7 @@ import (
 	"gorm.io/gorm"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/test/libraries/ledger"
 )
@@ -77,10 +78,10 @@ func TestGuideCodeRuns(t *testing.T) {
 			return err
 		},
 	})
-	w.must(err)
+	must.Succeed(w, err)
 	defer store.Close()
 	gate, err := pawl.New(ctx, store, nil)
-	w.must(err)
+	must.Succeed(w, err)
 	defer gate.Close()
 
 	ctx = pgstore.WithIsolation(ctx, sql.LevelSerializable)
@@ -90,7 +91,7 @@ func TestGuideCodeRuns(t *testing.T) {
 		_, err := tx.ExecContext(ctx, "INSERT INTO credits VALUES ($1, $2)", c.OperationID, c.Intent.Cents)
 		return nil, err
 	})
-	w.must(err)
+	must.Succeed(w, err)
 	w.committed(1)
 	if op.Status != pawl.StatusSucceeded || traced == 0 {
 		t.Errorf("the status is %s, and the tracer saw the statement %d times", op.Status, traced)

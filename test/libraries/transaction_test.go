@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/idempotency"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func (w *world) libraries() map[string]write {
@@ -140,14 +141,14 @@ func TestOnlyPawlCommits(t *testing.T) {
 // TestNestedTransactionOfGORM: repositories that begin their own transaction get a savepoint.
 func TestNestedTransactionOfGORM(t *testing.T) {
 	directAndPooled(t, func(w *world) {
-		w.must(w.execute(0, "k", func(ctx context.Context, tx *sql.Tx, credit Credit) error {
+		must.Succeed(w, w.execute(0, "k", func(ctx context.Context, tx *sql.Tx, credit Credit) error {
 			db := w.gorm.Session(&gorm.Session{Context: ctx, NewDB: true})
 			db.Statement.ConnPool = tx
 			err := db.Transaction(func(db *gorm.DB) error { return errors.Join(db.Create(&credit).Error, errMine) })
 			w.is("the inner transaction", err, errMine)
 			return db.Transaction(func(db *gorm.DB) error { return db.Create(&credit).Error })
 		}))
-		w.must(w.gorm.Find(new([]Credit)).Error) // the program's own handle still uses its pool
+		must.Succeed(w, w.gorm.Find(new([]Credit)).Error) // the program's own handle still uses its pool
 		w.committed(1)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lib/pq"
 	"gorm.io/gorm"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/test/libraries/ledger"
 )
 
@@ -140,7 +141,7 @@ func TestPrepareReportsInvalidStatements(t *testing.T) {
 	}
 
 	ofOwnPool, err := w.own.PrepareContext(t.Context(), "INSERT INTO credits VALUES ('', 1)")
-	w.must(err)
+	must.Succeed(w, err)
 	err = w.execute(0, "k", func(ctx context.Context, tx *sql.Tx, _ Credit) error {
 		_, err := tx.StmtContext(ctx, ofOwnPool).ExecContext(ctx)
 		return err

@@ -16,6 +16,7 @@ import (
 	"gorm.io/gorm/logger"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/timings"
@@ -39,17 +40,17 @@ func newWorld(t *testing.T, pooled bool, defaults ...string) *world {
 	w := &world{T: t, dsn: server.Database(t)}
 	var err error
 	w.own, err = sql.Open("pgx", w.dsn)
-	w.must(err)
+	must.Succeed(w, err)
 	t.Cleanup(func() { w.own.Close() })
 	schema, err := os.ReadFile("ledger/schema.sql")
-	w.must(err)
+	must.Succeed(w, err)
 	w.exec(string(schema))
 	for _, assignment := range defaults {
 		w.exec("DO $$BEGIN EXECUTE format('ALTER DATABASE %I SET " + assignment + "', current_database()); END$$")
 	}
 	w.gorm, err = gorm.Open(postgres.New(postgres.Config{Conn: w.own}),
 		&gorm.Config{Logger: logger.Discard, PrepareStmt: true})
-	w.must(err)
+	must.Succeed(w, err)
 	w.bun = bun.NewDB(w.own, pgdialect.New())
 	w.sqlx = sqlx.NewDb(w.own, "pgx")
 
@@ -61,10 +62,10 @@ func newWorld(t *testing.T, pooled bool, defaults ...string) *world {
 	patient := timings.Timings{StoreCallTimeout: 20 * time.Second, AdmissionBound: time.Minute} // for a busy machine
 	for i := range w.gates {
 		store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Logger: quiet, Timings: patient})
-		w.must(err)
+		must.Succeed(w, err)
 		t.Cleanup(func() { store.Close() })
 		w.gates[i], err = pawl.New(t.Context(), store, &pawl.Config{Logger: quiet, Passive: true})
-		w.must(err)
+		must.Succeed(w, err)
 		t.Cleanup(func() { w.gates[i].Close() })
 	}
 	return w
@@ -76,24 +77,17 @@ func directAndPooled(t *testing.T, test func(*world), defaults ...string) {
 	t.Run("behind PgBouncer", func(t *testing.T) { test(newWorld(t, true, defaults...)) })
 }
 
-func (w *world) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
 func (w *world) exec(query string, args ...any) {
 	w.Helper()
 	_, err := w.own.ExecContext(w.Context(), query, args...)
-	w.must(err)
+	must.Succeed(w, err)
 }
 
 // committed checks the number of credits, and that each has its operation.
 func (w *world) committed(want int) {
 	w.Helper()
 	var credits, paired, operations int
-	w.must(w.own.QueryRowContext(w.Context(), `SELECT count(*), count(DISTINCT o.id), (SELECT count(*) FROM pawl.operations)
+	must.Succeed(w, w.own.QueryRowContext(w.Context(), `SELECT count(*), count(DISTINCT o.id), (SELECT count(*) FROM pawl.operations)
 		FROM credits AS c LEFT JOIN pawl.operations AS o ON o.id::text = c.operation`).Scan(&credits, &paired, &operations))
 	if credits != want || paired != want || operations != want {
 		w.Errorf("there are %d credits, %d of them with their operation, and %d operations; want %d",

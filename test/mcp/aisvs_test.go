@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // These tests are named after the items of OWASP AISVS 1.0, sections C9.2 and C9.6. Three items are about models, and
@@ -96,7 +97,7 @@ func TestAISVS_C9_2_9_AgentHasNothingThatApproves(t *testing.T) {
 		seen := w.review(r.id).Seen
 		w.lacks(fmt.Sprint(r.text, r.Meta), seen, agentToken)
 		w.equal("the MCP server has Pawl's variables", w.environment.has(`"PAWL_`), false)
-		_, err = must(client.Open(w.url, agentToken, nil)).Approve(w.Context(), pawl.Caller{}, seen, "")
+		_, err = must.Value(client.Open(w.url, agentToken, nil)).Approve(w.Context(), pawl.Caller{}, seen, "")
 		w.equal("the proxy's token is refused", errors.Is(err, pawl.ErrRefused), true)
 		_, err = w.desk.Approve(w.Context(), pawl.Caller{Principal: "mcp-agent"}, seen, "")
 		w.has(fmt.Sprint(err), "another approver must decide")

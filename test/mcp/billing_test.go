@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // The call of most tests.
@@ -36,7 +38,7 @@ type creditResult struct {
 func (b *billing) act(
 	ctx context.Context, r *mcp.CallToolRequest, in map[string]any,
 ) (*mcp.CallToolResult, creditResult, error) {
-	b.calls.add(string(must(json.Marshal(r.Params))))
+	b.calls.add(string(must.Value(json.Marshal(r.Params))))
 	if token := r.Params.GetProgressToken(); token != nil {
 		_ = r.Session.NotifyProgress(ctx, &mcp.ProgressNotificationParams{ProgressToken: token, Progress: 1})
 	}

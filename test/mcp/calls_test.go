@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/mcpgate"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -47,8 +48,8 @@ func TestPendingCallGetsAReplyAfter45Seconds(t *testing.T) {
 			T: t, way: "mcpgate", billing: &billing{},
 			options: mcpgate.Options{Name: "billing", Console: "https://pawl.example/console/"},
 		}
-		w.gate = must(pawl.New(t.Context(), must(memstore.New(nil)), &pawl.Config{Passive: true}))
-		w.desk = must(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}))
+		w.gate = must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), &pawl.Config{Passive: true}))
+		w.desk = must.Value(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}))
 		a, start := w.agent(), time.Now()
 		defer a.Close()
 		r := a.call("waiting", create, credit)
@@ -129,7 +130,7 @@ func TestWarningNamesTheLastRun(t *testing.T) {
 		for range 3 {
 			id = a.call("waiting", create, again(id)).id
 			w.has(w.review(id).Why, first+" at", "(succeeded)")
-			must(w.desk.Deny(w.Context(), bob, w.review(id).Seen, ""))
+			must.Value(w.desk.Deny(w.Context(), bob, w.review(id).Seen, ""))
 		}
 		w.has(w.review(id).Why, first+"/3 at", "(denied)")
 		w.lacks(w.review(id).Why, first+"/2")
@@ -155,7 +156,7 @@ func TestPurgeHidesNoLaterRequest(t *testing.T) {
 		w.awaitDelivery(a.run("succeeded", create, credit).id)
 		w.pass(200 * 24 * time.Hour)
 		a.run("succeeded", create, credit)
-		must(w.store.Purge(w.Context(), 100))
+		must.Value(w.store.Purge(w.Context(), 100))
 		w.equal("requests after the purge", len(w.requests()), 1)
 		w.has(w.agent().call("succeeded", create, credit).text, "cr_2")
 	})
@@ -179,7 +180,7 @@ func TestDeniedCallSaysWhy(t *testing.T) {
 	each(t, mainWays, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
-		must(w.desk.Deny(w.Context(), bob, w.review(id).Seen, "too much"))
+		must.Value(w.desk.Deny(w.Context(), bob, w.review(id).Seen, "too much"))
 		w.has(a.call("denied", create, credit).text, "too much", "nothing ran")
 		w.has(w.review(a.call("waiting", create, again(id)).id).Why, "denied")
 		w.ran(0)
@@ -194,7 +195,7 @@ func TestToolErrorRequiresReconciliation(t *testing.T) {
 		w.has(r.text, "the ledger is locked", "may have happened")
 		w.pass(48 * time.Hour)
 		a.call("needs_reconciliation", create, `{"fail":1}`)
-		must(admin.Resolve(w.Context(), w.store, r.operation,
+		must.Value(admin.Resolve(w.Context(), w.store, r.operation,
 			admin.Resolution{Succeeded: true, Result: "cr_77", By: "carol", Reason: "found"}))
 		w.has(a.call("succeeded", create, `{"fail":1}`).text, "cr_77")
 		w.ran(1)
@@ -257,10 +258,10 @@ func TestOtherMessagesPass(t *testing.T) {
 		w.equal("instructions", a.InitializeResult().Instructions, "Be careful.")
 		w.equal("the old version", a.InitializeResult().ProtocolVersion == "2025-11-25", w.is("old"))
 		w.equal("resource",
-			must(a.ReadResource(w.Context(), &mcp.ReadResourceParams{URI: "billing:terms"})).Contents[0].Text,
+			must.Value(a.ReadResource(w.Context(), &mcp.ReadResourceParams{URI: "billing:terms"})).Contents[0].Text,
 			"30 days")
 		w.equal("prompt",
-			must(a.GetPrompt(w.Context(), &mcp.GetPromptParams{Name: "apology"})).Description, "Say sorry.")
+			must.Value(a.GetPrompt(w.Context(), &mcp.GetPromptParams{Name: "apology"})).Description, "Say sorry.")
 		w.equal("a free call", a.call("", "list_credits", `{"account":"Zoë"}`).text, `{"id":"cr_1"}`)
 		w.equal("the same free call", a.call("", "list_credits", `{"account":"Zoë"}`).text, `{"id":"cr_2"}`)
 		w.await(&a.heard, "progress of mine")
@@ -348,7 +349,7 @@ func TestMiddlewareFinishesCallsOfEachTenant(t *testing.T) {
 		a, lead := w.agent(), pawl.Caller{Principal: "bob", Tenant: "acme"}
 		id := a.call("waiting", create, credit).id
 		a.stop()
-		must(w.desk.Approve(w.Context(), lead, must(w.desk.Get(w.Context(), lead, id)).Seen, ""))
+		must.Value(w.desk.Approve(w.Context(), lead, must.Value(w.desk.Get(w.Context(), lead, id)).Seen, ""))
 		w.agent()
 		w.await(&w.calls, `"tenant":"acme"`)
 	})

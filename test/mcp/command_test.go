@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -57,7 +58,7 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 			a.call("", "list_credits", `{"padding":10000}`)
 		}
 		if status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.proxy.Process.Pid)); err == nil && !racing() {
-			peak := must(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])))
+			peak := must.Value(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])))
 			w.Logf("the proxy needed %d KiB", peak)
 			w.equal("at most 50 MB", peak*1024 <= 50e6, true)
 		}
@@ -68,7 +69,7 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
-		guide, folder := string(must(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), w.TempDir()
+		guide, folder := string(must.Value(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), w.TempDir()
 		yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(guide)[1]
 		for name, text := range map[string]string{
 			"pawl.yaml": yaml, "agent.token": agentToken, "bob.token": otherToken,
@@ -102,9 +103,9 @@ func TestProxyUsesTheConfiguredPeople(t *testing.T) {
 		w.runPawl(0, "migrate")
 		w.agent().call("waiting", create, credit)
 
-		store := must(sqlitestore.Open(w.Context(), filepath.Join(dir, "pawl.db"), nil))
+		store := must.Value(sqlitestore.Open(w.Context(), filepath.Join(dir, "pawl.db"), nil))
 		defer store.Close()
-		requests := must(store.Requests(w.Context(), driver.RequestFilter{})).Items
+		requests := must.Value(store.Requests(w.Context(), driver.RequestFilter{})).Items
 		w.equal("requests", len(requests), 1)
 		w.equal("the requester's listed name", requests[0].Request.Log[0].Person, "alice")
 	})
@@ -115,7 +116,7 @@ func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		w.onLaptop()
 		path := filepath.Join(w.TempDir(), "pawl.db")
-		store := must(sqlitestore.Open(w.Context(), path, nil))
+		store := must.Value(sqlitestore.Open(w.Context(), path, nil))
 		defer store.Close()
 		w.env = append(w.env, "PAWL_STORE=sqlite:"+path)
 		for _, command := range []string{
@@ -126,7 +127,7 @@ func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
 		_ = w.pawl("approve", "t").Run()
 		_ = w.pawl("resolve", "t", "failed", "--reason=r").Run()
 		w.browser("approvals", "--open")
-		w.equal("kinds with a rule", len(must(store.Guarded(w.Context()))), 0)
+		w.equal("kinds with a rule", len(must.Value(store.Guarded(w.Context()))), 0)
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -64,7 +65,7 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 
 // everything starts the suite's server, and returns its URL.
 func (w *world) everything(program, revision string) string {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	address := l.Addr().String()
 	w.ok(l.Close())
 	server := exec.CommandContext(w.Context(), program, "-http", address, fmt.Sprint("-stateless=", revision >= "2026"))
@@ -114,7 +115,7 @@ func (w *world) conformance(suite, revision, url string) checks {
 	folder := w.TempDir()
 	run := exec.CommandContext(ctx, suite, "server", "--url", url, "--requirements", revision, "--output-dir", folder)
 	out, err := run.CombinedOutput() // it also fails after a check that fails directly
-	files := must(filepath.Glob(filepath.Join(folder, "*", "checks.json")))
+	files := must.Value(filepath.Glob(filepath.Join(folder, "*", "checks.json")))
 	if len(files) == 0 {
 		w.Fatalf("%v: %s", err, out)
 	}
@@ -123,7 +124,7 @@ func (w *world) conformance(suite, revision, url string) checks {
 		scenario := regexp.MustCompile(`^server-|-\d{4}-\d\d-\d\dT.*$`).
 			ReplaceAllString(filepath.Base(filepath.Dir(file)), "")
 		var list []struct{ ID, Name, Status, ErrorMessage string }
-		w.ok(json.Unmarshal(must(os.ReadFile(file)), &list))
+		w.ok(json.Unmarshal(must.Value(os.ReadFile(file)), &list))
 		for _, c := range list {
 			name := scenario + ":" + c.ID
 			if c.Status == "INFO" || all[name] != "" { // several checks can have one ID
@@ -160,7 +161,7 @@ func (w *world) compare(revision string, direct, proxied checks) {
 
 // exceptions returns the checks that docs/internals/testing.md lists for a revision and the world's way.
 func (w *world) exceptions(revision string) map[string]bool {
-	page := string(must(os.ReadFile("../../docs/internals/testing.md")))
+	page := string(must.Value(os.ReadFile("../../docs/internals/testing.md")))
 	rows := regexp.MustCompile(`(?m)^\| `+revision+` \| ([^|]+) \| ([^|]*:[^|]*) \| [^|]+ \|$`).
 		FindAllStringSubmatch(page, -1)
 	listed := map[string]bool{}

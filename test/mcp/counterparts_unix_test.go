@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // useNpx makes the target a command of npx, which finds its package in a folder and downloads nothing.
@@ -64,11 +66,11 @@ func TestRealFilesystemServer(t *testing.T) {
 			connect(next, 0)
 		}
 		w.awaitStatus("succeeded", w.requests()[0].ID)
-		w.equal("the file", string(must(os.ReadFile(file))), "Hello")
+		w.equal("the file", string(must.Value(os.ReadFile(file))), "Hello")
 		next.signalGroup(syscall.SIGINT)
 		w.ok(next.wait())
 		w.eventually("the end of all servers", func() bool {
-			return !strings.Contains(string(must(exec.Command("ps", "-A", "-ww", "-o", "args").Output())), named)
+			return !strings.Contains(string(must.Value(exec.Command("ps", "-A", "-ww", "-o", "args").Output())), named)
 		})
 	})
 }
@@ -162,7 +164,7 @@ func (s *signIn) expireToken() {
 func sendJSON(out http.ResponseWriter, status int, body map[string]any) {
 	out.Header().Set("Content-Type", "application/json")
 	out.WriteHeader(status)
-	_, _ = out.Write(must(json.Marshal(body)))
+	_, _ = out.Write(must.Value(json.Marshal(body)))
 }
 
 // The guide's command for a server with OAuth signs in once, and then outlasts a token and a restart.
@@ -175,14 +177,14 @@ func TestRealOAuthBridge(t *testing.T) {
 		w.target = []string{"--url", address}
 		w.has(w.proxy().greet(), "HTTP status 401", "mcp-remote")
 
-		guide := string(must(os.ReadFile("../../docs/reference/mcp-proxy.md")))
+		guide := string(must.Value(os.ReadFile("../../docs/reference/mcp-proxy.md")))
 		command := regexp.MustCompile(`-- (npx -y mcp-remote\S*) https://`).FindStringSubmatch(guide)[1]
 		w.useNpx(packages, append(strings.Fields(command), address)...)
 		w.env = append(w.env, "MCP_REMOTE_CONFIG_DIR="+w.TempDir(), "BROWSER=true") // the test is the browser
 		p := w.proxy()
 		page := regexp.MustCompile(`http://\S+/authorize\?\S+\s`)
 		w.eventually("the page for signing in", func() bool { return page.MatchString(p.log.String()) })
-		w.ok(must(http.Get(strings.TrimSpace(page.FindString(p.log.String())))).Body.Close())
+		w.ok(must.Value(http.Get(strings.TrimSpace(page.FindString(p.log.String())))).Body.Close())
 		a := (&agent{w: w}).connect(p.transport())
 		id := a.call("waiting", create, credit).id
 		provider.expireToken()

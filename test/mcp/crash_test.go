@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // This test kills the proxy before and after each of its writes, and during the tool call. The next proxy must finish
@@ -184,23 +185,23 @@ func TestWithoutPawlOnlyExemptToolsRun(t *testing.T) {
 // Callers resume only their own tool calls [S1], and only one of them gets the task [O2].
 func TestCallersResumeOnlyTheirOwnToolCalls(t *testing.T) {
 	each(t, []string{"server"}, func(w *world) {
-		c, own := must(client.Open(w.url, agentToken, nil)), must(remote.New(w.url, agentToken, nil, nil))
+		c, own := must.Value(client.Open(w.url, agentToken, nil)), must.Value(remote.New(w.url, agentToken, nil, nil))
 		start := func(kind string, ask bool) string {
 			r := pawl.Request{
 				Under:  pawl.Key(kind),
-				Intent: must(pawl.NewIntent(kind, []byte(`{"arguments":{"amount":"1.00"}}`))),
+				Intent: must.Value(pawl.NewIntent(kind, []byte(`{"arguments":{"amount":"1.00"}}`))),
 			}
 			if ask {
-				r.Under = must(c.Ask(w.Context(), approvals.Request{ID: kind, Intent: r.Intent}))
+				r.Under = must.Value(c.Ask(w.Context(), approvals.Request{ID: kind, Intent: r.Intent}))
 			}
-			return must(c.AdmitTask(w.Context(), r, true)).Operation.ID
+			return must.Value(c.AdmitTask(w.Context(), r, true)).Operation.ID
 		}
 		call, otherKind, unasked := start("mcp.credit", true), start("other", true), start("mcp.unruled", false)
-		taken := func() bool { return must(own.ResumeTask(w.Context(), call, api.From{})).Task != nil }
+		taken := func() bool { return must.Value(own.ResumeTask(w.Context(), call, api.From{})).Task != nil }
 		w.equal("during the lease", taken(), false)
 		w.pass(time.Minute)
 		for id, by := range map[string]*remote.Server{
-			otherKind: own, unasked: own, call: must(remote.New(w.url, otherToken, nil, nil)),
+			otherKind: own, unasked: own, call: must.Value(remote.New(w.url, otherToken, nil, nil)),
 		} {
 			_, err := by.ResumeTask(w.Context(), id, api.From{})
 			w.equal("not found", errors.Is(err, pawl.ErrNotFound), true)
@@ -208,7 +209,7 @@ func TestCallersResumeOnlyTheirOwnToolCalls(t *testing.T) {
 		policy := access.Policy{ServerKinds: []string{"mcp.credit"}}
 		reserved := access.Direct(w.Context(), w.store, access.DirectOptions{User: "mcp-agent", Policy: policy})
 		w.equal("a kind that the server performs",
-			must(reserved.ResumeTask(w.Context(), call, api.From{})).Task != nil, false)
+			must.Value(reserved.ResumeTask(w.Context(), call, api.From{})).Task != nil, false)
 		w.equal("after the lease", taken(), true)
 		w.equal("a second time", taken(), false)
 	})

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
@@ -23,7 +25,7 @@ func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
 		}
 		if w.is("terminal") {
 			w.has(w.runPawl(0, "demo", "approvals"), story...)
-			w.equal("files that the demo left", len(must(os.ReadDir(folder))), 0)
+			w.equal("files that the demo left", len(must.Value(os.ReadDir(folder))), 0)
 			return
 		}
 		b := w.browser("demo", "approvals", "--open")
@@ -40,7 +42,7 @@ func TestOnlyThePrintedLinkSignsIn(t *testing.T) {
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		b := w.browser("approvals", "--open")
-		file := string(must(os.ReadFile(must(filepath.Glob(filepath.Join(b.folder, "*.html")))[0])))
+		file := string(must.Value(os.ReadFile(must.Value(filepath.Glob(filepath.Join(b.folder, "*.html")))[0])))
 		start := regexp.MustCompile(`http://[^"]+`).FindString(file)
 		w.has(body(b.Get(start)), "250.00")
 		w.has(body(b.Get(start)), "has expired")
@@ -61,7 +63,7 @@ type browser struct {
 }
 
 func (w *world) browser(args ...string) *browser {
-	b, c := &browser{folder: w.TempDir(), Client: http.Client{Jar: must(cookiejar.New(nil))}}, w.pawl(args...)
+	b, c := &browser{folder: w.TempDir(), Client: http.Client{Jar: must.Value(cookiejar.New(nil))}}, w.pawl(args...)
 	c.Env, c.Stdout, c.Stderr = append(c.Env, "BROWSER="+binary, "TMPDIR="+b.folder, "TMP="+b.folder), &b.out, &b.out
 	w.ok(c.Start())
 	w.Cleanup(func() {
@@ -81,7 +83,7 @@ func (w *world) browser(args ...string) *browser {
 func (b *browser) answer(amount, decision string) {
 	before, _, _ := strings.Cut(body(b.Get(b.console)), amount)
 	id := regexp.MustCompile(`(?s).*requests/([\w-]+)`).FindStringSubmatch(before)[1]
-	page := must(b.Get(b.console + "requests/" + id))
+	page := must.Value(b.Get(b.console + "requests/" + id))
 	form := url.Values{"decision": {decision}}
 	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).
 		FindAllStringSubmatch(body(page, nil), -1) {
@@ -91,6 +93,6 @@ func (b *browser) answer(amount, decision string) {
 }
 
 func body(r *http.Response, err error) string {
-	defer must(r, err).Body.Close()
-	return string(must(io.ReadAll(r.Body)))
+	defer must.Value(r, err).Body.Close()
+	return string(must.Value(io.ReadAll(r.Body)))
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // behind puts a shell script before the target's command, which is "$@" there.
@@ -81,10 +83,10 @@ func TestNothingOutlivesTheProxy(t *testing.T) {
 		w.behind(`(trap '' TERM; echo $$; exec sleep 100) >"$ALIVE" & "$@"; wait`)
 		w.prepare = inOwnGroup
 		p := w.agent().proxy
-		pipe := must(os.Open(alive))
+		pipe := must.Value(os.Open(alive))
 		defer pipe.Close()
 		var launcher int
-		must(fmt.Fscanln(pipe, &launcher))
+		must.Value(fmt.Fscanln(pipe, &launcher))
 		switch {
 		case w.is("input"):
 			w.ok(p.in.Close())

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // scripted starts a proxy in front of a server that responds to each method with a fixed text, in which $ID is the
@@ -148,7 +150,7 @@ func TestURLTargetResumesStreamsAndReportsFailures(t *testing.T) {
 			"--url", w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 				w.equal("header", r.Header.Get("Authorization"), "Bearer k1")
 				out.Header().Set("Content-Type", "text/event-stream")
-				switch body := string(must(io.ReadAll(r.Body))); {
+				switch body := string(must.Value(io.ReadAll(r.Body))); {
 				case r.Header.Get("Last-Event-ID") == "e1":
 					fmt.Fprint(out, "data: {\"jsonrpc\":\"2.0\",\r\ndata: \"id\":1,\"result\":\"resumed\"}\r\n\r\n")
 				case strings.Contains(body, "interrupted"):
@@ -178,13 +180,13 @@ func TestListenRejectsUntrustedRequestsAndEvictsSessions(t *testing.T) {
 			w.proxy("--listen", "127.0.0.1:0", "--token-file", file).line()
 		post := func(status int, url, body, header, value string) string {
 			w.Helper()
-			r := must(http.NewRequest("POST", url, strings.NewReader(body)))
+			r := must.Value(http.NewRequest("POST", url, strings.NewReader(body)))
 			r.Header.Set("Content-Type", "application/json")
 			r.Header.Set(header, value)
 			r.Host = r.Header.Get("Host")
-			got := must(http.DefaultClient.Do(r))
+			got := must.Value(http.DefaultClient.Do(r))
 			defer got.Body.Close()
-			w.equal(string(must(io.ReadAll(got.Body))), got.StatusCode, status)
+			w.equal(string(must.Value(io.ReadAll(got.Body))), got.StatusCode, status)
 			return got.Header.Get("Mcp-Session-Id")
 		}
 		hello := request("initialize", `{"protocolVersion":"2025-11-25"}`)

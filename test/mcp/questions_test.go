@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // useScript makes the target a command that uses MCP 2025-11-25. It responds to initialize and tools/list, and passes
@@ -58,18 +60,18 @@ func (w *world) useCuriousTool(methods ...string) {
 
 // post sends a message to a proxy with --listen. The headers are pairs of a name and a value.
 func (w *world) post(url, body string, headers ...string) *http.Response {
-	r := must(http.NewRequestWithContext(w.Context(), http.MethodPost, url, strings.NewReader(body)))
+	r := must.Value(http.NewRequestWithContext(w.Context(), http.MethodPost, url, strings.NewReader(body)))
 	r.Header.Set("Content-Type", "application/json")
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	r.Host = r.Header.Get("Host")
-	got := must(http.DefaultClient.Do(r))
+	got := must.Value(http.DefaultClient.Do(r))
 	w.Cleanup(func() { _ = got.Body.Close() })
 	return got
 }
 
-func bodyOf(r *http.Response) string { return string(must(io.ReadAll(r.Body))) }
+func bodyOf(r *http.Response) string { return string(must.Value(io.ReadAll(r.Body))) }
 
 // webClient is a client of MCP 2025-11-25 that opens no stream with GET.
 type webClient struct {
@@ -90,9 +92,9 @@ func (c webClient) post(body string) *http.Response {
 }
 
 func (c webClient) leave() {
-	r := must(http.NewRequest(http.MethodDelete, c.url, nil))
+	r := must.Value(http.NewRequest(http.MethodDelete, c.url, nil))
 	r.Header.Set("Mcp-Session-Id", c.session)
-	c.w.ok(must(http.DefaultClient.Do(r)).Body.Close())
+	c.w.ok(must.Value(http.DefaultClient.Do(r)).Body.Close())
 }
 
 func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // rpc is a message as a scripted server or client reads it.
@@ -61,7 +62,7 @@ func (w *world) autoApprove() {
 // lastRequest returns the agent's last request. Bob doesn't see auto-approved requests.
 func (w *world) lastRequest() approvals.Review {
 	list, _, err := w.desk.List(w.Context(), pawl.Caller{Principal: "mcp-agent"}, approvals.Filter{})
-	return must(list, err)[0]
+	return must.Value(list, err)[0]
 }
 
 func (p *proxy) greet() string {
@@ -74,7 +75,7 @@ func (p *proxy) greet() string {
 func (w *world) remote(first func(http.ResponseWriter, *http.Request, rpc) bool) string {
 	var sessions atomic.Int32
 	origin := w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		m := readRPC(string(must(io.ReadAll(r.Body))))
+		m := readRPC(string(must.Value(io.ReadAll(r.Body))))
 		w.events.add(fmt.Sprintf("%s in %q; ", m.Method, r.Header.Get("Mcp-Session-Id")))
 		if m.Method == "tools/call" {
 			w.calls.add(m.text)

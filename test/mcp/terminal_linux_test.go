@@ -8,14 +8,16 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // atTerminal starts each proxy in the foreground of a terminal, and returns the side on which a person types.
 func (w *world) atTerminal() *os.File {
-	keyboard := must(os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0))
+	keyboard := must.Value(os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0))
 	w.ok(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
-	name := fmt.Sprint("/dev/pts/", must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)))
-	terminal := must(os.OpenFile(name, os.O_RDWR|syscall.O_NOCTTY, 0))
+	name := fmt.Sprint("/dev/pts/", must.Value(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)))
+	terminal := must.Value(os.OpenFile(name, os.O_RDWR|syscall.O_NOCTTY, 0))
 	w.Cleanup(func() {
 		_ = terminal.Close()
 		_ = keyboard.Close()
@@ -51,13 +53,13 @@ func TestLauncherAsksAtTheTerminal(t *testing.T) {
 func TestLauncherTakesNoTerminalFromAHost(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		keyboard := int(w.atTerminal().Fd())
-		modes := must(unix.IoctlGetTermios(keyboard, unix.TCGETS))
+		modes := must.Value(unix.IoctlGetTermios(keyboard, unix.TCGETS))
 		modes.Lflag &^= unix.ICANON
 		w.ok(unix.IoctlSetTermios(keyboard, unix.TCSETS, modes))
 		w.behind(askForPassword)
 		p := w.proxy()
 		w.await(&p.log, "waits for the terminal")
-		w.equal("the foreground", must(unix.IoctlGetInt(keyboard, unix.TIOCGPGRP)), p.Process.Pid)
+		w.equal("the foreground", must.Value(unix.IoctlGetInt(keyboard, unix.TIOCGPGRP)), p.Process.Pid)
 		w.ok(p.in.Close())
 		w.ok(p.wait())
 	})

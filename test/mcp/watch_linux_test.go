@@ -20,6 +20,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 )
@@ -33,14 +34,14 @@ type screen struct {
 }
 
 func (w *world) onScreen(args ...string) *screen {
-	outside := must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
+	outside := must.Value(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
 	var number int
-	w.ok(must(outside.SyscallConn()).Control(func(fd uintptr) { // Fd would turn deadlines off
+	w.ok(must.Value(outside.SyscallConn()).Control(func(fd uintptr) { // Fd would turn deadlines off
 		w.ok(unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0))
 		w.ok(unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 30}))
-		number = int(must(unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)))
+		number = int(must.Value(unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)))
 	}))
-	inside := must(os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0))
+	inside := must.Value(os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0))
 	defer inside.Close()
 	c := w.pawl(args...)
 	c.Stdin, c.Stdout, c.Stderr = inside, inside, inside
@@ -73,7 +74,7 @@ func (s *screen) shows(texts ...string) (output string) {
 	return output
 }
 
-func (s *screen) types(text string) { must(io.WriteString(s.outside, text)) }
+func (s *screen) types(text string) { must.Value(io.WriteString(s.outside, text)) }
 
 const prompt = "Enter skips: "
 
@@ -169,8 +170,8 @@ func TestWatchOnAServer(t *testing.T) {
 	each(t, proxies[:1], func(w *world) {
 		const token = "the-token-of-bob-0123456789"
 		tokens := service.Tokens{service.HashToken(token): {Caller: bob, Rights: []service.Right{service.Approve}}}
-		api := must(service.New(w.Context(), w.gate, tokens.Authenticate, &service.Options{Approvals: w.desk}))
-		forward := httputil.NewSingleHostReverseProxy(must(url.Parse(w.serve(api))))
+		api := must.Value(service.New(w.Context(), w.gate, tokens.Authenticate, &service.Options{Approvals: w.desk}))
+		forward := httputil.NewSingleHostReverseProxy(must.Value(url.Parse(w.serve(api))))
 		var down atomic.Bool
 		balancer := w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if down.Load() {
@@ -207,7 +208,7 @@ func TestWatchOnAServer(t *testing.T) {
 		shown := w.review(r.id)
 		other := pawl.Caller{Principal: "another-agent", Tenant: shown.Tenant}
 		_, _ = w.desk.Ask(w.Context(), approvals.Request{
-			ID: "second", For: other, Intent: must(pawl.NewIntent(shown.Kind, shown.Details)),
+			ID: "second", For: other, Intent: must.Value(pawl.NewIntent(shown.Kind, shown.Details)),
 		})
 		s.shows("has changed since it was shown", "WARNING: the same action", "is waiting too", prompt) // [Q13]
 		s.types("\x04")
@@ -229,21 +230,21 @@ func (d *desktop) Notify(
 // desktop starts a bus in a folder, which it returns.
 func (w *world) desktop() (_ *desktop, folder string) {
 	needtest.Programs(w, "dbus-daemon")
-	folder = must(os.MkdirTemp("", "bus")) // the path of a socket must be short
+	folder = must.Value(os.MkdirTemp("", "bus")) // the path of a socket must be short
 	w.Cleanup(func() { _ = os.RemoveAll(folder) })
 	config := filepath.Join(folder, "bus.conf")
 	w.ok(os.WriteFile(config, []byte(`<busconfig><listen>unix:path=`+folder+`/bus</listen><policy context="default">
 		<allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy></busconfig>`), 0o600))
 	daemon := exec.CommandContext(w.Context(), "dbus-daemon", "--nofork", "--print-address", "--config-file", config)
 	daemon.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
-	out := must(daemon.StdoutPipe())
+	out := must.Value(daemon.StdoutPipe())
 	w.ok(daemon.Start())
 	w.Cleanup(func() { _ = daemon.Wait() }) // the end of the context kills it
-	bus := must(dbus.Connect(strings.TrimSpace(must(bufio.NewReader(out).ReadString('\n')))))
+	bus := must.Value(dbus.Connect(strings.TrimSpace(must.Value(bufio.NewReader(out).ReadString('\n')))))
 	w.Cleanup(func() { _ = bus.Close() })
 	d := &desktop{}
 	w.ok(bus.Export(d, "/org/freedesktop/Notifications", "org.freedesktop.Notifications"))
-	must(bus.RequestName("org.freedesktop.Notifications", 0))
+	must.Value(bus.RequestName("org.freedesktop.Notifications", 0))
 	return d, folder
 }
 

@@ -30,6 +30,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/mcpgate"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/service"
@@ -42,7 +43,7 @@ var binary string
 // environment, input, and output to the test, so that the tools' state outlives each process.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "tools" {
-		c := must(net.Dial("tcp", os.Args[2]))
+		c := must.Value(net.Dial("tcp", os.Args[2]))
 		fmt.Fprintf(c, "%q\n", os.Environ())
 		go func() {
 			_, _ = io.Copy(c, os.Stdin)
@@ -56,7 +57,7 @@ func TestMain(m *testing.M) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	folder := must(os.MkdirTemp("", "pawl-mcp-"))
+	folder := must.Value(os.MkdirTemp("", "pawl-mcp-"))
 	defer os.RemoveAll(folder)
 	binary = filepath.Join(folder, "pawl.exe")
 	if out, err := exec.Command(
@@ -70,13 +71,6 @@ func TestMain(m *testing.M) {
 func racing() bool {
 	info, _ := debug.ReadBuildInfo()
 	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // A way names the setup between the client and the tools. "old" is MCP 2025-11-25, which has initialize and sessions.
@@ -125,18 +119,18 @@ type world struct {
 
 func newWorld(t *testing.T, way string) *world {
 	w := &world{T: t, way: way, billing: &billing{}}
-	w.store = must(memstore.New(&memstore.Options{
+	w.store = must.Value(memstore.New(&memstore.Options{
 		Now: func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) },
 	}))
-	w.gate = must(pawl.New(t.Context(), w.store, &pawl.Config{Passive: true}))
-	w.desk = must(approvals.New(t.Context(), w.gate,
+	w.gate = must.Value(pawl.New(t.Context(), w.store, &pawl.Config{Passive: true}))
+	w.desk = must.Value(approvals.New(t.Context(), w.gate,
 		approvals.Rule{Kind: "mcp.call"},
 		approvals.Rule{Kind: "other", Free: true},
 		approvals.Rule{Kind: "mcp.credit", UpTo: "20.00", Amount: "arguments.amount", Free: true}))
 	promise := timings.Provider{
 		AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Minute,
 	}
-	api := must(service.New(t.Context(), w.gate, service.Tokens{
+	api := must.Value(service.New(t.Context(), w.gate, service.Tokens{
 		service.HashToken(agentToken): {
 			Caller: pawl.Caller{Principal: "mcp-agent"},
 			Rights: []service.Right{service.Execute},
@@ -189,9 +183,9 @@ func (w *world) serveMCP(server *mcp.Server) string {
 
 // useCommand makes the target a command whose input and output go to serve.
 func (w *world) useCommand(serve func(io.Reader, net.Conn)) {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	w.Cleanup(func() { _ = l.Close() })
-	w.target = []string{"--", must(os.Executable()), "tools", l.Addr().String()}
+	w.target = []string{"--", must.Value(os.Executable()), "tools", l.Addr().String()}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go func() {
@@ -243,7 +237,7 @@ func (w *world) proxy(flags ...string) *proxy {
 		args = append(args, "--kind", tool+"="+kind)
 	}
 	p := &proxy{Cmd: w.pawl(slices.Concat(args, flags, w.target)...)}
-	p.in, p.pipe = must(p.StdinPipe()), must(p.StdoutPipe())
+	p.in, p.pipe = must.Value(p.StdinPipe()), must.Value(p.StdoutPipe())
 	p.out, p.Stderr, p.wait = bufio.NewReader(p.pipe), &p.log, sync.OnceValue(p.Wait)
 	if w.prepare != nil {
 		w.prepare(p.Cmd)
@@ -301,9 +295,9 @@ func (w *world) agent() *agent {
 		server := w.server(w.is("old"))
 		var gate io.Closer
 		if w.is("on a server") {
-			gate = must(mcpgate.Connect(w.Context(), server, w.url, agentToken, w.options))
+			gate = must.Value(mcpgate.Connect(w.Context(), server, w.url, agentToken, w.options))
 		} else {
-			gate = must(mcpgate.New(w.Context(), server, w.gate, w.desk, w.options))
+			gate = must.Value(mcpgate.New(w.Context(), server, w.gate, w.desk, w.options))
 		}
 		a.stop = func() { w.ok(gate.Close()) }
 		w.Cleanup(a.stop)
@@ -311,7 +305,7 @@ func (w *world) agent() *agent {
 			return a.connect(&mcp.StreamableClientTransport{Endpoint: w.serveMCP(server)})
 		}
 		ours, theirs := mcp.NewInMemoryTransports()
-		must(server.Connect(w.Context(), ours, nil))
+		must.Value(server.Connect(w.Context(), ours, nil))
 		transport = theirs
 	case w.is("listen"):
 		a.proxy = w.proxy("--listen", "127.0.0.1:0")
@@ -404,14 +398,18 @@ func (a *agent) run(status, tool, arguments string) reply {
 	return a.until(status, tool, arguments)
 }
 
-func (w *world) review(id string) approvals.Review { return must(w.desk.Get(w.Context(), bob, id)) }
+func (w *world) review(id string) approvals.Review {
+	return must.Value(w.desk.Get(w.Context(), bob, id))
+}
 
 func (w *world) requests() []approvals.Review {
 	list, _, err := w.desk.List(w.Context(), bob, approvals.Filter{})
-	return must(list, err)
+	return must.Value(list, err)
 }
 
-func (w *world) approve(id string) { must(w.desk.Approve(w.Context(), bob, w.review(id).Seen, "")) }
+func (w *world) approve(id string) {
+	must.Value(w.desk.Approve(w.Context(), bob, w.review(id).Seen, ""))
+}
 
 // awaitStatus waits for the status of a request, without a call of an agent.
 func (w *world) awaitStatus(status, id string) {
@@ -423,9 +421,9 @@ func (w *world) awaitStatus(status, id string) {
 // then.
 func (w *world) awaitDelivery(id string) {
 	w.Helper()
-	operation := must(rules.ParseID(w.review(id).OperationID))
+	operation := must.Value(rules.ParseID(w.review(id).OperationID))
 	w.eventually("the delivery", func() bool {
-		return !must(w.store.Find(w.Context(), operation)).Request.DeliveredAt.IsZero()
+		return !must.Value(w.store.Find(w.Context(), operation)).Request.DeliveredAt.IsZero()
 	})
 }
 

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 var (
@@ -17,7 +19,7 @@ var (
 // testProviderFiles: both versions build the same requests from a released file, and come to the same outcomes.
 func (v versions) testProviderFiles(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(v.source, "deploy", "providers", "*.yaml"))
-	check(t, err)
+	must.Succeed(t, err)
 	if len(files) == 0 {
 		t.Fatal("the release has no provider files")
 	}

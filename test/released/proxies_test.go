@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
@@ -77,10 +78,10 @@ func startProxy(t *testing.T, binary, folder string, variables ...string) *proxy
 	// Only a release has the variables of the developer's terminal in its origin.
 	c.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}, variables...)
 	input, err := c.StdinPipe()
-	check(t, err)
+	must.Succeed(t, err)
 	responses, err := c.StdoutPipe()
-	check(t, err)
-	check(t, c.Start())
+	must.Succeed(t, err)
+	must.Succeed(t, c.Start())
 	p := &proxy{folder: folder, input: input, responses: json.NewDecoder(responses)}
 	p.kill = func() {
 		_ = c.Process.Kill() // it may have ended
@@ -97,7 +98,7 @@ func startProxy(t *testing.T, binary, folder string, variables ...string) *proxy
 	})
 	p.send(t, "initialize", `{"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "test"}}`)
 	_, err = fmt.Fprintln(input, `{"jsonrpc": "2.0", "method": "notifications/initialized"}`)
-	check(t, err)
+	must.Succeed(t, err)
 	return p
 }
 
@@ -109,13 +110,13 @@ func (p *proxy) send(t *testing.T, method, params string) string {
 	p.sent++
 	_, err := fmt.Fprintf(p.input, `{"jsonrpc": "2.0", "id": %d, "method": %q, "params": %s}`+"\n",
 		p.sent, method, params)
-	check(t, err)
+	must.Succeed(t, err)
 	var response struct {
 		ID            int
 		Result, Error json.RawMessage
 	}
 	for response.ID != p.sent {
-		check(t, p.responses.Decode(&response))
+		must.Succeed(t, p.responses.Decode(&response))
 	}
 	if response.Error != nil {
 		t.Fatalf("%s failed: %s", method, response.Error)
@@ -206,7 +207,7 @@ func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left tool
 	p.finish(t, prefix+"finished")
 
 	left.waiting = p.hold(t, prefix+"waiting", "")
-	check(t, p.stop())
+	must.Succeed(t, p.stop())
 	return left
 }
 
@@ -231,7 +232,7 @@ func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, left tool
 	if third != left.ranOnce+"/3" || !strings.Contains(why, left.ranOnce+" ") || !strings.Contains(why, left.denied) {
 		t.Errorf("the request %s must follow and name %s and %s: %q", third, left.ranOnce, left.denied, why)
 	}
-	check(t, p.stop())
+	must.Succeed(t, p.stop())
 }
 
 // testProxies runs a proxy of each version on a server of the other version. All share one store.

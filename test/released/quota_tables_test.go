@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
@@ -52,7 +53,7 @@ func (v versions) lockOutFirst(t *testing.T, store string) {
 	older := serve(t, v.released, folder)
 	v.migrateBeside(t, folder, older)
 	newer := serve(t, v.current, folder)
-	check(t, requireCounting(t, store))
+	must.Succeed(t, requireCounting(t, store))
 	v.checkLockedOut(t, folder, older, newer)
 }
 
@@ -74,7 +75,7 @@ func (v versions) lockOutSecond(t *testing.T, store string) { // [Q10]
 	newer.ask(t, http.StatusAccepted, "another rule", twoPeople)
 	older.ask(t, http.StatusOK, "before", free)
 
-	check(t, requireCounting(t, store))
+	must.Succeed(t, requireCounting(t, store))
 	r := older.sendOnce("", "alice", "/v1/approvals", fmt.Sprintf(`{"id": "after", %s}`, payout(free)))
 	if r.code/100 != 5 {
 		t.Errorf("after the rule, the released server responds to a free request with %v", r)
@@ -130,7 +131,7 @@ func requireCounting(t *testing.T, address string) error {
 	default:
 		store, err = pgstore.Open(t.Context(), address, &pgstore.Options{Logger: quiet})
 	}
-	check(t, err)
+	must.Succeed(t, err)
 	defer store.Close()
 	return store.RequireCounting(t.Context())
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
@@ -181,13 +182,6 @@ func output(t *testing.T, c *exec.Cmd, variables ...string) string {
 	return string(out)
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // await calls done until it returns true. Only a broken version reaches the limit.
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
@@ -203,7 +197,7 @@ func await(t *testing.T, what string, done func() bool) {
 func read(t *testing.T, folder, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(folder, name))
-	check(t, err)
+	must.Succeed(t, err)
 	return string(text)
 }
 
@@ -211,7 +205,7 @@ func read(t *testing.T, folder, name string) string {
 func write(t *testing.T, folder, name, text string) string {
 	t.Helper()
 	path := filepath.Join(folder, name)
-	check(t, os.WriteFile(path, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 

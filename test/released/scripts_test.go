@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -93,7 +94,7 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 	to := t.TempDir()
 	offline := offline(t)
 	scripts, err := os.ReadDir(from)
-	check(t, err)
+	must.Succeed(t, err)
 	for _, script := range scripts {
 		if !regexp.MustCompile(pattern).MatchString(script.Name()) {
 			continue

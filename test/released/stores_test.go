@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/pgstore"
@@ -28,7 +29,7 @@ func TestOldSQLiteStoreStillWorks(t *testing.T) {
 	path := write(t, t.TempDir(), "store.db", read(t, "testdata", "store.db"))
 	before := rows(t, "sqlite", path, "pawl_")
 	store, err := sqlitestore.Open(t.Context(), path, nil)
-	check(t, err)
+	must.Succeed(t, err)
 	defer store.Close()
 	if diff := cmp.Diff(before, rows(t, "sqlite", path, "pawl_")); diff != "" {
 		t.Errorf("the rows changed (-released +now):\n%s", diff)
@@ -45,10 +46,10 @@ func TestOldPostgresStoreStillWorks(t *testing.T) {
 				restore(t, dsn, read(t, "testdata", "postgres.sql"))
 				before := rows(t, "pgx", dsn, "pawl.")
 				if migrate {
-					check(t, pgstore.Migrate(t.Context(), dsn, nil))
+					must.Succeed(t, pgstore.Migrate(t.Context(), dsn, nil))
 				}
 				store, err := pgstore.Open(t.Context(), dsn, nil)
-				check(t, err)
+				must.Succeed(t, err)
 				defer store.Close()
 				if diff := cmp.Diff(before, rows(t, "pgx", dsn, "pawl.")); diff != "" {
 					t.Errorf("the rows changed (-released +now):\n%s", diff)
@@ -62,36 +63,36 @@ func TestOldPostgresStoreStillWorks(t *testing.T) {
 // restore loads a dump without psql, because older versions of psql don't know the dump's command \restrict.
 func restore(t *testing.T, dsn, dump string) {
 	conn, err := pgconn.Connect(t.Context(), dsn)
-	check(t, err)
+	must.Succeed(t, err)
 	defer conn.Close(t.Context())
 	data := regexp.MustCompile(`(?ms)^(COPY .*?)\n(.*?)^\\\.$`)
 	statements := regexp.MustCompile(`(?m)^\\.*`).ReplaceAllString(data.ReplaceAllString(dump, ""), "")
-	check(t, conn.Exec(t.Context(), statements).Close())
+	must.Succeed(t, conn.Exec(t.Context(), statements).Close())
 	for _, table := range data.FindAllStringSubmatch(dump, -1) {
 		_, err := conn.CopyFrom(t.Context(), strings.NewReader(table[2]), table[1])
-		check(t, err)
+		must.Succeed(t, err)
 	}
 }
 
 // rows returns the grants, operations, and log entries as the database has them.
 func rows(t *testing.T, engine, dsn, prefix string) (all []string) {
 	db, err := sql.Open(engine, dsn)
-	check(t, err)
+	must.Succeed(t, err)
 	defer db.Close()
 	for _, table := range []string{"grants", "operations", "entries"} {
 		result, err := db.QueryContext(t.Context(), "SELECT * FROM "+prefix+table)
-		check(t, err)
+		must.Succeed(t, err)
 		columns, err := result.Columns()
-		check(t, err)
+		must.Succeed(t, err)
 		values, targets := make([]sql.NullString, len(columns)), make([]any, len(columns))
 		for i := range values {
 			targets[i] = &values[i]
 		}
 		for result.Next() {
-			check(t, result.Scan(targets...))
+			must.Succeed(t, result.Scan(targets...))
 			all = append(all, fmt.Sprint(table, values))
 		}
-		check(t, result.Err())
+		must.Succeed(t, result.Err())
 	}
 	slices.Sort(all)
 	return all
@@ -119,14 +120,14 @@ func checkAnswers(t *testing.T, store driver.Store, keysFile, answersFile string
 	}
 	for _, op := range operations {
 		_, _, err := admin.History(t.Context(), store, op.ID)
-		check(t, err)
+		must.Succeed(t, err)
 	}
 	keys, err := jwtgrant.OpenKeys(write(t, t.TempDir(), keysFile, read(t, "testdata", keysFile)))
-	check(t, err)
+	must.Succeed(t, err)
 	verifier, err := jwtgrant.NewVerifier("released", keys)
-	check(t, err)
+	must.Succeed(t, err)
 	gate, err := pawl.New(t.Context(), store, &pawl.Config{Verifier: verifier, Passive: true})
-	check(t, err)
+	must.Succeed(t, err)
 	defer gate.Close()
 	for _, want := range decode[[]answer](t, read(t, "testdata", answersFile)) {
 		got := want

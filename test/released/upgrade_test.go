@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
@@ -47,7 +48,7 @@ func (v versions) upgrade(t *testing.T, store string) {
 		old := f.servers[i]
 		f.servers[i] = next
 		f.draining[i].Unlock()
-		check(t, old.stop())
+		must.Succeed(t, old.stop())
 	}
 	var done [workers][]action
 	progress := make(chan struct{})

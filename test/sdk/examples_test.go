@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
@@ -36,14 +37,14 @@ type example struct {
 func (r *rig) examples(t *testing.T) []example {
 	// The examples find the packages in the project, and Express in their own node_modules.
 	fastapi, express := filepath.Join(r.project, "fastapi"), filepath.Join(r.project, "express")
-	check(t, os.CopyFS(fastapi, os.DirFS("../../examples/fastapi")))
-	check(t, os.CopyFS(express, os.DirFS("../../examples/express")))
-	check(t, os.Symlink(filepath.Join(r.project, pythonPackage), filepath.Join(fastapi, pythonPackage)))
+	must.Succeed(t, os.CopyFS(fastapi, os.DirFS("../../examples/fastapi")))
+	must.Succeed(t, os.CopyFS(express, os.DirFS("../../examples/express")))
+	must.Succeed(t, os.Symlink(filepath.Join(r.project, pythonPackage), filepath.Join(fastapi, pythonPackage)))
 	copyFile(t, filepath.Join(fastapi, "check_action_test.py"), "programs/check_action_test.py")
 	for _, built := range []string{"node_modules", "dist"} { // left by someone who followed the guide
-		check(t, os.RemoveAll(filepath.Join(express, built)))
+		must.Succeed(t, os.RemoveAll(filepath.Join(express, built)))
 	}
-	check(t, os.Symlink(r.nodeModules, filepath.Join(express, "node_modules")))
+	must.Succeed(t, os.Symlink(r.nodeModules, filepath.Join(express, "node_modules")))
 	source, mypyCache := absolute(t, "../../examples/fastapi"), filepath.Join(r.cache, "mypy-fastapi")
 	uvicorn := []string{r.python, "-m", "uvicorn", "app:app", "--port", "0", "--no-access-log"}
 	return []example{{
@@ -106,7 +107,7 @@ func TestExamplesRefundAtMostOnce(t *testing.T) {
 				t.Run(row.name, func(t *testing.T) {
 					s := r.newShop(t, e)
 					row.play(s)
-					check(t, s.app.process.Process.Signal(syscall.SIGTERM)) // it finishes any call in progress
+					must.Succeed(t, s.app.process.Process.Signal(syscall.SIGTERM)) // it finishes any call in progress
 					select {
 					case <-s.app.ended:
 					case <-time.After(time.Minute):
@@ -175,7 +176,7 @@ func (s *shop) testOutage() {
 		}
 		s.awaitLog("error in " + route)
 	}
-	check(s.T, s.server.start())
+	must.Succeed(s.T, s.server.start())
 	s.requestAndDecide(true)
 	s.awaitResponse(refundRoute, "40.00", isRefunded)
 }
@@ -260,7 +261,7 @@ func TestGuideConfiguresStripeForTheWebServices(t *testing.T) {
 	s, dir := installed(t), t.TempDir()
 	files := map[string]string{"pawl.yaml": head + yaml[1], "token": appToken, "stripe-webhook.key": peopleToken}
 	for name, text := range files {
-		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	binary := releasedtest.Build(t, releasedtest.Root(t))
 	for _, command := range []string{"migrate", "check"} {

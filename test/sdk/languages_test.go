@@ -16,6 +16,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func kindsOfLanguageTests() map[string]kind {
@@ -42,7 +43,7 @@ func (r *rig) languageTests() map[string]func(*testing.T) {
 // variables tell a program where the server is, also behind TLS.
 func (r *rig) variables(t *testing.T) []string {
 	target, err := url.Parse(r.server.url())
-	check(t, err)
+	must.Succeed(t, err)
 	front := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(target))
 	front.Config.ErrorLog = log.New(io.Discard, "", 0) // a client refuses its certificate
 	front.StartTLS()
@@ -68,11 +69,11 @@ func comparisons(t *testing.T) string {
 		{"netAmount": [{"value": "1.50", "currencyCode": "USD"}]},
 		{"netAmount": [{"value": "1.5", "currencyCode": "usd"}]}]`
 	var list []json.RawMessage
-	check(t, json.Unmarshal([]byte(values), &list))
+	must.Succeed(t, json.Unmarshal([]byte(values), &list))
 	var intents []driver.Intent
 	for _, value := range list {
 		intent, err := rules.NewIntent("a.b", []byte(`{"x": `+string(value)+`}`))
-		check(t, err)
+		must.Succeed(t, err)
 		intents = append(intents, intent)
 	}
 	var agree strings.Builder
@@ -123,9 +124,9 @@ declare const billing: {
 };
 `
 	project := t.TempDir()
-	check(t, os.CopyFS(project, os.DirFS(r.project)))
-	check(t, os.WriteFile(filepath.Join(project, "page.py"), []byte(pythonBilling+code("python")), 0o600))
-	check(t, os.WriteFile(filepath.Join(project, "page.mts"), []byte(typescriptBilling+code("ts")), 0o600))
+	must.Succeed(t, os.CopyFS(project, os.DirFS(r.project)))
+	must.Succeed(t, os.WriteFile(filepath.Join(project, "page.py"), []byte(pythonBilling+code("python")), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(project, "page.mts"), []byte(typescriptBilling+code("ts")), 0o600))
 	r.run(t, project, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
 		"--strict", "--module", "nodenext", "--skipLibCheck",
 		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "page.mts")

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -92,12 +93,12 @@ func (s tools) compareAPI(t *testing.T, released, current, interpreter, script s
 func (s tools) compareTypes(t *testing.T, released, current string) {
 	dir := t.TempDir()
 	for name, project := range map[string]string{"released": released, "current": current} {
-		check(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(project, nodePackage, "dist"))))
+		must.Succeed(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(project, nodePackage, "dist"))))
 		files, err := filepath.Glob(filepath.Join(dir, name, "*.d.ts"))
-		check(t, err)
+		must.Succeed(t, err)
 		for _, file := range files {
 			text := strings.ReplaceAll(read(t, file), "#private;", "") // it makes two copies of a class incompatible
-			check(t, os.WriteFile(file, []byte(text), 0o600))
+			must.Succeed(t, os.WriteFile(file, []byte(text), 0o600))
 		}
 	}
 	copyFile(t, filepath.Join(dir, "api.ts"), "testdata/api.ts")
@@ -137,7 +138,7 @@ func (s tools) runMixed(t *testing.T, project, binary string) {
 	}
 	var err error
 	r.server, err = newServer(t.Context(), binary, t.TempDir(), kinds)
-	check(t, err)
+	must.Succeed(t, err)
 	defer r.server.kill()
 	var running sync.WaitGroup
 	for _, subtest := range subtests {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -106,7 +107,7 @@ func TestClientsRunActionsAtMostOnce(t *testing.T) {
 
 	var err error
 	r.server, err = newServer(t.Context(), r.binary, t.TempDir(), kinds)
-	check(t, err)
+	must.Succeed(t, err)
 	defer r.server.kill()
 	var running sync.WaitGroup
 	for _, subtest := range subtests {
@@ -123,7 +124,7 @@ func TestClientsRunActionsAtMostOnce(t *testing.T) {
 
 func (r *rig) start(t *testing.T, l language) *program {
 	p, err := start(t.Context(), l)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(p.kill)
 	return p
 }
@@ -142,7 +143,7 @@ func (r *rig) world(t *testing.T, l language, shared *program, row situation, na
 		w.http.Transport = r.traffic.Transport // its faults must not hold up the others
 		var err error
 		w.server, err = newServer(t.Context(), r.binary, t.TempDir(), map[string]kind{name: row.kind})
-		check(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(w.server.kill)
 	}
 	return w
@@ -151,7 +152,7 @@ func (r *rig) world(t *testing.T, l language, shared *program, row situation, na
 // checkMutantFails shows that a situation fails for a patched copy of a package.
 func (r *rig) checkMutantFails(t *testing.T, m mutant, p patch, row situation, kind string) {
 	project := t.TempDir()
-	check(t, os.CopyFS(project, os.DirFS(r.project)))
+	must.Succeed(t, os.CopyFS(project, os.DirFS(r.project)))
 	file := filepath.Join(project, pythonPackage, p.file)
 	if p.language == typescript {
 		file = filepath.Join(project, nodePackage, "dist", p.file)
@@ -160,7 +161,7 @@ func (r *rig) checkMutantFails(t *testing.T, m mutant, p patch, row situation, k
 	if n := strings.Count(text, p.right); n != 1 {
 		t.Fatalf("%s has %q %d times; change the patch", p.file, p.right, n)
 	}
-	check(t, os.WriteFile(file, []byte(strings.Replace(text, p.right, p.wrong, 1)), 0o600))
+	must.Succeed(t, os.WriteFile(file, []byte(strings.Replace(text, p.right, p.wrong, 1)), 0o600))
 	languages := r.languages(t, project)
 	l := languages[slices.IndexFunc(languages, func(l language) bool { return l.name == p.language })]
 	program := r.start(t, l)

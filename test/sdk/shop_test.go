@@ -19,6 +19,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // A shop is a running example, with its own Pawl server and billing provider.
@@ -46,13 +47,15 @@ func (r *rig) productionServer(t *testing.T) *server {
 	page := read(t, "../../docs/reference/packages.md")
 	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1]
 	s := &server{binary: r.binary, folder: t.TempDir()}
-	write := func(name, text string) { check(t, os.WriteFile(filepath.Join(s.folder, name), []byte(text), 0o600)) }
+	write := func(name, text string) {
+		must.Succeed(t, os.WriteFile(filepath.Join(s.folder, name), []byte(text), 0o600))
+	}
 	write("shop.token", appToken)
 	write("bob.token", peopleToken)
 	write("carol.token", "carol-"+peopleToken)
 	write("pawl.yaml", config+"listen: 127.0.0.1:0")
 	r.run(t, s.folder, nil, r.binary, "migrate", "--config", "pawl.yaml")
-	check(t, s.start())
+	must.Succeed(t, s.start())
 	t.Cleanup(s.kill)
 	write("pawl.yaml", config+"listen: "+strings.TrimPrefix(s.url(), "http://"))
 	return s
@@ -61,7 +64,7 @@ func (r *rig) productionServer(t *testing.T) *server {
 func (s *shop) startApp() {
 	var err error
 	s.app, err = start(s.Context(), s.example.language)
-	check(s.T, err)
+	must.Succeed(s.T, err)
 	s.Cleanup(s.app.kill)
 	s.url = s.awaitLog(`running on (http://\S+)\s`)[1]
 }
@@ -125,11 +128,11 @@ func (s *shop) awaitResponse(route, amount, pattern string) {
 func (s *shop) decide(revision int, approve bool) {
 	s.Helper()
 	bob, err := remote.New(s.server.url(), peopleToken, &http.Client{}, nil)
-	check(s.T, err)
+	must.Succeed(s.T, err)
 	review, err := bob.Review(s.Context(), fmt.Sprintf("refund-17-%d", revision), nil)
-	check(s.T, err)
+	must.Succeed(s.T, err)
 	_, err = bob.Answer(s.Context(), api.Answer{Seen: review.Seen, Approve: &approve, Why: "checked"})
-	check(s.T, err)
+	must.Succeed(s.T, err)
 }
 
 // billing is the examples' provider. It doesn't deduplicate, so each call is another refund.
@@ -143,7 +146,7 @@ type billing struct {
 
 func (b *billing) listen(t *testing.T, address string) {
 	listener, err := net.Listen("tcp", address)
-	check(t, err)
+	must.Succeed(t, err)
 	b.Server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: b}}
 	b.Start()
 	t.Cleanup(b.Close)

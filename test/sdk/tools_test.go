@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -41,7 +42,7 @@ func installed(t *testing.T) tools {
 func absolute(t *testing.T, path ...string) string {
 	t.Helper()
 	whole, err := filepath.Abs(filepath.Join(path...))
-	check(t, err)
+	must.Succeed(t, err)
 	return whole
 }
 
@@ -75,8 +76,8 @@ const (
 func (s tools) newProject(t *testing.T) string {
 	t.Helper()
 	folder := t.TempDir()
-	check(t, os.CopyFS(folder, os.DirFS("programs")))
-	check(t, os.CopyFS(filepath.Join(folder, pythonPackage), os.DirFS(s.sdk+"/python/pawl_client")))
+	must.Succeed(t, os.CopyFS(folder, os.DirFS("programs")))
+	must.Succeed(t, os.CopyFS(filepath.Join(folder, pythonPackage), os.DirFS(s.sdk+"/python/pawl_client")))
 	source := s.typescript(t)
 	s.run(t, source, nil, "node_modules/.bin/tsc", "--outDir", filepath.Join(folder, nodePackage, "dist"))
 	copyFile(t, filepath.Join(folder, nodePackage, "package.json"), s.sdk+"/typescript/package.json")
@@ -87,30 +88,30 @@ func (s tools) newProject(t *testing.T) string {
 func (s tools) typescript(t *testing.T) string {
 	t.Helper()
 	folder := t.TempDir()
-	check(t, os.CopyFS(filepath.Join(folder, "src"), os.DirFS(s.sdk+"/typescript/src")))
+	must.Succeed(t, os.CopyFS(filepath.Join(folder, "src"), os.DirFS(s.sdk+"/typescript/src")))
 	for _, name := range []string{"package.json", "tsconfig.json", "biome.json"} {
 		copyFile(t, filepath.Join(folder, name), s.sdk+"/typescript/"+name)
 	}
-	check(t, os.Symlink(s.nodeModules, filepath.Join(folder, "node_modules")))
+	must.Succeed(t, os.Symlink(s.nodeModules, filepath.Join(folder, "node_modules")))
 	return folder
 }
 
 func read(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	check(t, err)
+	must.Succeed(t, err)
 	return string(text)
 }
 
 func copyFile(t *testing.T, to, from string) {
 	t.Helper()
-	check(t, os.WriteFile(to, []byte(read(t, from)), 0o600))
+	must.Succeed(t, os.WriteFile(to, []byte(read(t, from)), 0o600))
 }
 
 // languages returns the ways to run the programs of a project.
 func (s tools) languages(t *testing.T, project string) []language {
 	self, err := os.Executable()
-	check(t, err)
+	must.Succeed(t, err)
 	return []language{
 		{name: golang, folder: project, env: []string{asProgram + "=1"}, args: []string{self}},
 		{name: pythonSync, folder: project, env: s.env(), args: []string{s.python, "program.py", "sync"}},
@@ -130,8 +131,8 @@ func TestLintersAndTypes(t *testing.T) {
 	mypy := []string{s.python, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy")}
 	s.run(t, "../../sdk/python", nil, append(mypy, "pawl_client", site, recording)...)
 	source := s.typescript(t)
-	check(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
-	check(t, os.CopyFS(filepath.Join(source, "benchmarks"), os.DirFS(benchmarks)))
+	must.Succeed(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
+	must.Succeed(t, os.CopyFS(filepath.Join(source, "benchmarks"), os.DirFS(benchmarks)))
 	s.run(t, source, nil, "node_modules/.bin/biome", "ci", "--error-on-warnings")
 	s.run(t, source, nil, "node_modules/.bin/tsc", "--noEmit")
 }

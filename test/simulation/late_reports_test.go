@@ -19,7 +19,7 @@ func (w *world) sendLateReports(gate *pawl.Gate, o *order) {
 	w.locked(func() { o.falseReports = true })
 	if w.rng.chance(40) {
 		w.logf(o.name, "the operation is erased")
-		must(admin.Erase(ctx, gate.Store(), o.id.String()))
+		panicOnError(admin.Erase(ctx, gate.Store(), o.id.String()))
 	}
 	reports := 3
 	if w.rng.chance(2) {
@@ -61,7 +61,7 @@ const providerText = "the card is closed"
 func (w *world) checkLateReport(o *order, before *driver.Operation, matches bool) {
 	op := w.readRecords(o.id).Operation
 	entries, err := w.store.Entries(context.Background(), o.id)
-	must(err)
+	panicOnError(err)
 	hasText := slices.ContainsFunc(entries, func(e driver.Entry) bool {
 		return strings.Contains(e.Reason, providerText)
 	})

@@ -17,7 +17,7 @@ func (n *node) serveMiddleware() {
 	caller := func(r *http.Request) pawl.Caller { return pawl.Caller{Principal: r.Header.Get("X-User")} }
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		must(err)
+		panicOnError(err)
 		outcome, err := n.callProvider(r.Context(), uuid.MustParse(idempotency.OperationID(r.Context())), string(body))
 		switch {
 		case err != nil || outcome.Type == rules.OutcomeUnknown:

@@ -57,7 +57,7 @@ func (w *world) finishOrders() {
 	defer p.stop()
 	gate := p.openGate(true, p.handlers()...)
 	time.Sleep(3 * time.Minute) // until leases have expired, and lookups have caught up
-	must(gate.Recover(ctx))
+	panicOnError(gate.Recover(ctx))
 	for _, o := range w.orders {
 		w.checkLookupsSettled(o)
 		o.inFlight.await()
@@ -71,7 +71,7 @@ func (w *world) finishOrders() {
 	for range 3 {
 		time.Sleep(w.timings.RetainOperations/4 + w.rng.upTo(w.timings.RetainOperations/3))
 		_, err := admin.Purge(ctx, gate.Store())
-		must(err)
+		panicOnError(err)
 		for _, o := range w.orders {
 			if o.usesHandlers() && o.authority != byKey { // a key can run again after its purge [B3]
 				_, err := gate.Execute(ctx, o.request())
@@ -99,7 +99,7 @@ func (w *world) backUpAndRestore() {
 		for i, o := range w.orders {
 			w.restoreOperation(o, backup[i])
 		}
-		must(admin.InvalidateGrants(context.Background(), w.store))
+		panicOnError(admin.InvalidateGrants(context.Background(), w.store))
 		for _, o := range w.orders {
 			o.records = w.readRecords(o.id)
 		}
@@ -120,16 +120,16 @@ func (w *world) restoreOperation(o *order, saved *driver.Operation) {
 	o.ownerDisrupted = true
 
 	row := cmp.Or(saved, &driver.Operation{ID: o.id, Status: driver.Failed}) // the latter is long overdue for a purge
-	must(w.store.Change(ctx, o.id, func(driver.Operation, time.Time) (driver.Change, error) {
+	panicOnError(w.store.Change(ctx, o.id, func(driver.Operation, time.Time) (driver.Change, error) {
 		return driver.Change{Write: true, Next: *row}, nil
 	}))
 	_, err := w.store.Purge(ctx, 1)
-	must(err)
+	panicOnError(err)
 	if g := o.records.Grant; g != nil && saved == nil {
 		_, err := w.store.Issue(ctx, driver.Issuance{
 			StoreID: w.store.Identity().StoreID,
 			ID:      g.ID, Use: g.Use, By: g.By, For: g.For, Intent: g.Intent, Lifetime: o.lifetime,
 		})
-		must(err)
+		panicOnError(err)
 	}
 }

@@ -118,7 +118,7 @@ func (o *order) request() pawl.Request {
 
 func (o *order) intent(amount string) pawl.Intent {
 	intent, err := pawl.NewIntent(o.kind, []byte(detailsOf(amount)))
-	must(err)
+	panicOnError(err)
 	return intent
 }
 
@@ -238,13 +238,13 @@ const issuerName = "https://issuer.test"
 func newIssuer(t *testing.T) *issuer {
 	dir := t.TempDir()
 	keys, err := jwtgrant.OpenKeys(filepath.Join(dir, "private.json"))
-	must(err)
+	panicOnError(err)
 	public, err := keys.PublicSet()
-	must(err)
+	panicOnError(err)
 	publicFile := filepath.Join(dir, "public.json")
-	must(os.WriteFile(publicFile, public, 0o600))
+	panicOnError(os.WriteFile(publicFile, public, 0o600))
 	verifier, err := jwtgrant.NewVerifier(realm, nil, jwtgrant.Issuer{Name: issuerName, Keys: publicFile})
-	must(err)
+	panicOnError(err)
 	return &issuer{keys: keys, verifier: verifier}
 }
 
@@ -258,6 +258,6 @@ func (i *issuer) sign(o *order, issuedAt time.Time, lifetime time.Duration) pawl
 		IssuedAt:  issuedAt,
 		ExpiresAt: issuedAt.Add(lifetime),
 	})
-	must(err)
+	panicOnError(err)
 	return pawl.Token(token)
 }

@@ -116,7 +116,7 @@ func (p *process) openGate(passive bool, handlers ...pawl.Handler) *pawl.Gate {
 	w := p.world
 	config := pawl.Config{Passive: passive, Verifier: w.issuer.verifier, Logger: quietLogger()}
 	gate, err := pawl.New(context.Background(), storeLink{Store: w.store, from: p}, &config, handlers...)
-	must(err)
+	panicOnError(err)
 	p.closeAtStop(gate)
 	return gate
 }
@@ -137,7 +137,7 @@ func (w *world) startNode(i int) {
 	n.gate = n.openGate(false, handlers...)
 	var err error
 	n.desk, err = approvals.New(context.Background(), n.gate, n.approvalRules()...)
-	must(err)
+	panicOnError(err)
 	n.serveWebhooks()
 	if w.scenario.uses(viaServer, viaWorker, viaScript) {
 		n.serveAPI()
@@ -164,7 +164,7 @@ func (n *node) serveAPI() {
 		Approvals: n.desk,
 		Logger:    quietLogger(),
 	})
-	must(err)
+	panicOnError(err)
 	n.closers = append(n.closers, api.Stop)
 	n.mux.Handle("/v1/", api)
 }
@@ -180,7 +180,7 @@ func (p *process) openClient(handlers ...pawl.Handler) {
 	options := client.Options{HTTP: p.httpClient(), Passive: p.world.scenario.passiveWorkers, Logger: quietLogger()}
 	var err error
 	p.client, err = client.Open(serverURL, bearerToken, &options, handlers...)
-	must(err)
+	panicOnError(err)
 	p.closeAtStop(p.client)
 }
 

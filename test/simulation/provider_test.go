@@ -205,7 +205,7 @@ const (
 
 func (n *node) serveWebhooks() {
 	verify, err := webhook.Signature(webhookHeader, webhookSecret)
-	must(err)
+	panicOnError(err)
 	for _, kind := range []string{plainKind, guardedKind} {
 		fields := webhook.Fields{
 			OperationID: "key",
@@ -238,7 +238,7 @@ func (w *world) scheduleWebhook(o *order, p *payment) {
 		o.mismatchReported = true
 	}
 	body, err := json.Marshal(event)
-	must(err)
+	panicOnError(err)
 	signature := hmac.New(sha256.New, []byte(webhookSecret))
 	signature.Write(body)
 	header := http.Header{webhookHeader: {hex.EncodeToString(signature.Sum(nil))}}
@@ -256,7 +256,7 @@ func (w *world) scheduleWebhook(o *order, p *payment) {
 // post sends an HTTP request to a node. The status is zero if there is no response.
 func (p *process) post(ctx context.Context, path string, header http.Header, body string) (status int, text string) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, serverURL+path, strings.NewReader(body))
-	must(err)
+	panicOnError(err)
 	r.Header = header
 	response, err := p.httpClient().Do(r)
 	if err != nil {
@@ -264,6 +264,6 @@ func (p *process) post(ctx context.Context, path string, header http.Header, bod
 	}
 	defer response.Body.Close()
 	content, err := io.ReadAll(response.Body)
-	must(err)
+	panicOnError(err)
 	return response.StatusCode, string(content)
 }

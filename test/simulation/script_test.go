@@ -19,9 +19,9 @@ import (
 func (p *process) runScript(ctx context.Context, o *order, request pawl.Request) {
 	w := p.world
 	server, err := remote.New(serverURL, bearerToken, p.httpClient(), nil)
-	must(err)
+	panicOnError(err)
 	body, err := api.RequestOf(request)
-	must(err)
+	panicOnError(err)
 	admitter := &attemptRecorder{Server: server}
 	task, err := worker.Admit(ctx, admitter, body)
 	w.logf(o.name, "%s: task admit returns %s", p.name, describeError(err))

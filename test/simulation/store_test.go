@@ -238,6 +238,6 @@ func (l storeLink) observePermit(ctx context.Context, op driver.Operation, added
 // readRecords reads the store directly, without faults.
 func (w *world) readRecords(id driver.OperationID) driver.Known {
 	records, err := w.store.Find(context.Background(), id)
-	must(err)
+	panicOnError(err)
 	return records
 }

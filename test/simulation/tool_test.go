@@ -21,7 +21,7 @@ type toolArguments struct {
 }
 
 func argumentsOf(r *mcp.CallToolRequest) (arguments toolArguments) {
-	must(json.Unmarshal(r.Params.Arguments, &arguments))
+	panicOnError(json.Unmarshal(r.Params.Arguments, &arguments))
 	return arguments
 }
 
@@ -44,15 +44,15 @@ func (n *node) serveTool() {
 		options.Idempotent = []string{toolName}
 	}
 	middleware, err := mcpgate.New(ctx, server, n.gate, n.desk, options)
-	must(err)
+	panicOnError(err)
 	n.closeAtStop(middleware)
 
 	serverSide, agentSide := mcp.NewInMemoryTransports()
 	session, err := server.Connect(ctx, serverSide, nil)
-	must(err)
+	panicOnError(err)
 	n.closeAtStop(session)
 	n.agent, err = mcp.NewClient(&mcp.Implementation{Name: "agent"}, nil).Connect(ctx, agentSide, nil)
-	must(err)
+	panicOnError(err)
 	n.closeAtStop(n.agent)
 }
 

@@ -86,7 +86,7 @@ func (w *world) setUp() {
 	time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // jwtgrant rejects synctest's year 2000
 	var err error
 	w.store, err = memstore.New(&memstore.Options{Realm: realm, Timings: storeTimings(), Now: w.storeTime})
-	must(err)
+	panicOnError(err)
 	w.timings = w.store.Identity().Timings
 	time.Sleep(2 * w.timings.IssueSkew) // a new store rejects signed grants that could be older than itself
 	w.start = time.Now()
@@ -245,8 +245,8 @@ func (d *disruptions) lengthSince(start time.Time) (total time.Duration) {
 	return total
 }
 
-// must panics after an error in the simulation's own setup. Unlike t.Fatal, it works on any goroutine.
-func must(err error) {
+// panicOnError panics after an error in the simulation's own setup. Unlike t.Fatal, it works on any goroutine.
+func panicOnError(err error) {
 	if err != nil {
 		panic(err)
 	}

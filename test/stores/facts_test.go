@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -22,10 +23,10 @@ func TestStoresReportOptionalFacts(t *testing.T) {
 			Terms:  driver.TermsNone,
 			Intent: driver.Intent{Kind: "credit.create", Details: "{}"}, Lease: time.Minute, CallWindow: time.Hour,
 		})
-		must(t, err)
+		must.Succeed(t, err)
 		for facts := (driver.Facts{}); facts.Oldest == 0; { // until the store's clock has moved
 			facts, err = s.Check(t.Context())
-			must(t, err)
+			must.Succeed(t, err)
 			if facts.OldestOpen != facts.Oldest {
 				t.Errorf("the oldest open operation has the age %v, want %v", facts.OldestOpen, facts.Oldest)
 			}
@@ -41,9 +42,9 @@ func TestStoresReportOptionalFacts(t *testing.T) {
 				op.Reason = reason
 				return driver.Change{Write: true, Next: op}, nil
 			}
-			must(t, s.Change(t.Context(), driver.OperationID{1}, setReason))
+			must.Succeed(t, s.Change(t.Context(), driver.OperationID{1}, setReason))
 			facts, err := s.Check(t.Context())
-			must(t, err)
+			must.Succeed(t, err)
 			age, other := facts.OldestNotPending, facts.OldestPending
 			if pending {
 				age, other = other, age
@@ -55,7 +56,7 @@ func TestStoresReportOptionalFacts(t *testing.T) {
 	}
 	eachStore(t, func(t *testing.T, o opener) { check(t, o.open(t, timings.Timings{})) })
 	memory, err := memstore.New(nil)
-	must(t, err)
+	must.Succeed(t, err)
 	check(t, memory)
-	must(t, memory.Close())
+	must.Succeed(t, memory.Close())
 }

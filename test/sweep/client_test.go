@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // The verdicts that several clients share.
@@ -96,8 +97,8 @@ func (r *run) goClient(token string) *client.Client {
 func openClient(t *testing.T, url, token string, handlers ...pawl.Handler) *client.Client {
 	c, err := client.Open(url, token,
 		&client.Options{Passive: true, Logger: slog.New(slog.DiscardHandler)}, handlers...)
-	check(t, err)
-	t.Cleanup(func() { check(t, c.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, c.Close()) })
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -76,7 +77,7 @@ func leaveUnresolved(r *run) {
 func approveScript(script string) func(*run) {
 	return func(r *run) {
 		details, err := json.Marshal(map[string]any{"run": r.id, "command": []string{"/bin/sh", "-c", script}})
-		check(r.t, err)
+		must.Succeed(r.t, err)
 		r.askFor(string(details))
 		r.approve()
 		r.approved.Store(script == creditScript)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func mcpFlows() []flow {
@@ -40,13 +42,13 @@ func callTool(r *run) {
 	r.call(verdicts{ok: {"succeeded"}, declined: {"denied"}}, func() result {
 		if transport, isNew := r.session.(*mcp.CommandTransport); isNew {
 			session, err := mcp.NewClient(&mcp.Implementation{Name: "agent"}, nil).Connect(r.ctx, transport, nil)
-			check(r.t, err)
+			must.Succeed(r.t, err)
 			r.t.Cleanup(func() { _ = session.Close() }) // the end of the run's context can have killed the process
 			r.session = session
 		}
 		params := &mcp.CallToolParams{Name: "create_credit", Arguments: map[string]string{"run": r.id}}
 		reply, err := r.session.(*mcp.ClientSession).CallTool(r.ctx, params)
-		check(r.t, err)
+		must.Succeed(r.t, err)
 		var text string
 		for _, content := range reply.Content {
 			text += content.(*mcp.TextContent).Text + " "

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/internal/testkit/agenttest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // fields is a line that the test writes to a program.
@@ -56,8 +57,8 @@ func (s *server) node(t *testing.T, file string) []string {
 	s.compile.Do(func() {
 		s.project = agenttest.TypeScript(t, s.root, s.dir)
 		text, err := os.ReadFile(filepath.Join(s.root, "test/sdk/programs/program.mjs"))
-		check(t, err)
-		check(t, os.WriteFile(filepath.Join(s.project, "program.mjs"), text, 0o600))
+		must.Succeed(t, err)
+		must.Succeed(t, os.WriteFile(filepath.Join(s.project, "program.mjs"), text, 0o600))
 	})
 	return []string{node, filepath.Join(s.project, file)}
 }
@@ -68,10 +69,10 @@ func (p *program) start(t *testing.T, s *server, env, args []string) *program {
 	process.Stderr = &p.log
 	var err error
 	p.input, err = process.StdinPipe()
-	check(t, err)
+	must.Succeed(t, err)
 	output, err := process.StdoutPipe()
-	check(t, err)
-	check(t, process.Start())
+	must.Succeed(t, err)
+	must.Succeed(t, process.Start())
 	p.ended = make(chan struct{})
 	t.Cleanup(func() { // after the cleanups that close its clients
 		_ = process.Process.Kill()

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -14,7 +15,7 @@ func TestRunComparesTheCommandBehindAProxyThatDecodesSlashes(t *testing.T) {
 	needtest.Programs(t, "/bin/sh")
 	s := startServer(t)
 	target, err := url.Parse(s.url)
-	check(t, err)
+	must.Succeed(t, err)
 	r := newRun(t, s, flow{kind: clientKind}, nil, plan{})
 	r.id = "deploy/v3"
 	r.proxy.id = r.id

@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // flow is one way to use a client.
@@ -66,8 +67,8 @@ func newRun(t *testing.T, s *server, f flow, shared *program, p plan) *run {
 	r := &run{t: t, server: s, program: shared, flow: f, wait: 20 * time.Second, violations: map[string]bool{}}
 	r.id = fmt.Sprintf("run-%d", s.runs.Add(1))
 	r.dir = filepath.Join(s.dir, r.id)
-	check(t, os.Mkdir(r.dir, 0o700))
-	check(t, os.WriteFile(filepath.Join(r.dir, ledger), nil, 0o600))
+	must.Succeed(t, os.Mkdir(r.dir, 0o700))
+	must.Succeed(t, os.WriteFile(filepath.Join(r.dir, ledger), nil, 0o600))
 	r.proxy = &proxy{run: r, plan: p, id: r.id, counts: map[string]int{}, delayed: map[timing][]func(){}}
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithTimeout(t.Context(), hangTimeout)
@@ -204,7 +205,7 @@ func (r *run) details() string { return fmt.Sprintf(`{"run": %q}`, r.id) }
 
 func (r *run) request(details string) approvals.Request {
 	intent, err := pawl.NewIntent(r.flow.kind, []byte(details))
-	check(r.t, err)
+	must.Succeed(r.t, err)
 	return approvals.Request{ID: r.id, Intent: intent}
 }
 

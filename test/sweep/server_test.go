@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/internal/testkit/servetest"
 )
@@ -89,7 +90,7 @@ func startServer(t *testing.T) *server {
 		"alice.token":   requesterToken,
 		"bob.token":     approverToken,
 	} {
-		check(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
 	}
 	s.serve(t)
 	s.requester = openClient(t, s.url, requesterToken)
@@ -132,11 +133,4 @@ func countCredits(t *testing.T, dir string) int {
 		t.Error(err)
 	}
 	return strings.Count(string(text), "\n")
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

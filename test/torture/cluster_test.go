@@ -25,6 +25,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -85,7 +86,7 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 // check's output.
 func (c *cluster) manual() (start, create, shown string) {
 	page, err := os.ReadFile("../../docs/operating/cluster.md")
-	must(c, err)
+	must.Succeed(c, err)
 	code := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	return code[0][1], code[1][1], strings.TrimSpace(code[2][1])
 }
@@ -99,8 +100,8 @@ func (c *cluster) configure(z *machine) {
 		parameters, parameters+"        max_wal_size: 64MB\n        min_wal_size: 32MB\n"+
 			"        unix_socket_directories: ''\n")
 	config, err := os.ReadFile("../../deploy/patroni.yaml")
-	must(c, err)
-	must(c, os.WriteFile(z.file("patroni.yaml"), []byte(here.Replace(string(config))), 0o644))
+	must.Succeed(c, err)
+	must.Succeed(c, os.WriteFile(z.file("patroni.yaml"), []byte(here.Replace(string(config))), 0o644))
 	start, _, _ := c.manual()
 	z.script = here.Replace(start)
 	z.env = []string{

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -138,7 +139,7 @@ func (c clock) set(ahead time.Duration) error {
 // clockFault first makes sure that the store follows the clocks.
 func (r *run) clockFault(clocks []clock) fault {
 	for _, c := range clocks {
-		must(r, c.set(clockStep))
+		must.Succeed(r, c.set(clockStep))
 	}
 	await(r, "the store's clock is ahead", func() error {
 		a := r.instances[0].ask(&order{}, Question{Verb: look, Patience: time.Second})

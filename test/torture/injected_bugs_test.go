@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -153,13 +154,13 @@ func TestAsynchronousReplicationIsFound(t *testing.T) {
 	standby := primary.Standby(t)
 	host := func(s *pgtest.Server) string {
 		config, err := pgconn.ParseConfig(s.DSN("postgres", "postgres"))
-		must(t, err)
+		must.Succeed(t, err)
 		return config.Host
 	}
 	r := startWrong(t, job{Store: "user=postgres host=" + host(primary) + "," + host(standby)})
 	primary.Reload(t, "synchronous_standby_names", "")
 	standby.Stop(t) // It lags from here on.
-	must(t, r.spring(forgotten, trap{performs, []verb{execute}, lost}, func() {
+	must.Succeed(t, r.spring(forgotten, trap{performs, []verb{execute}, lost}, func() {
 		primary.Kill(t)
 		standby.Restart(t)
 		standby.Promote(t)

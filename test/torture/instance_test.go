@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -64,10 +65,10 @@ func (r *run) addLibraries(program string, j job) {
 func (r *run) addServer(programs, store string) {
 	// No outgoing connection takes a port of this address during a restart.
 	free, err := net.Listen("tcp", "127.0.72.95:0")
-	must(r, err)
-	must(r, free.Close())
+	must.Succeed(r, err)
+	must.Succeed(r, free.Close())
 	config := filepath.Join(r.TempDir(), "pawl.yaml")
-	must(r, os.WriteFile(config, fmt.Appendf(nil, `
+	must.Succeed(r, os.WriteFile(config, fmt.Appendf(nil, `
 store: %q
 listen: %s
 log_level: error

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
@@ -54,8 +55,8 @@ func newMachines(t *testing.T, folder string, major int, names ...string) (all [
 			nsenter --net=net sh -ec "ip link add name eth0 type veth peer name to-$2 netns 1
 				ip address add $3/24 dev eth0; ip link set eth0 up; ip link set lo up"
 			ip link set to-$2 master bridge0 up`, m.folder, name, m.address, pgtest.Programs(major))
-		must(t, m.clock.set(0))
-		must(t, os.WriteFile(m.file("bin/postgres"), fmt.Appendf(nil,
+		must.Succeed(t, m.clock.set(0))
+		must.Succeed(t, os.WriteFile(m.file("bin/postgres"), fmt.Appendf(nil,
 			"#!/bin/sh\nLD_PRELOAD=%q %s=%q "+
 				"FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 exec %q \"$@\"\n",
 			needMachines(t), clockVariable, m.clock, filepath.Join(pgtest.Programs(major), "postgres")), 0o755))
@@ -81,7 +82,7 @@ func (m *machine) boot() {
 	m.first.Env = append([]string{
 		"PATH=" + m.file("bin") + ":" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + m.folder,
 	}, m.env...)
-	must(m, m.first.Start())
+	must.Succeed(m, m.first.Start())
 }
 
 // kill ends all processes of the machine with SIGKILL.

@@ -22,6 +22,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
 
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -70,7 +71,7 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 	c.harms.clockLag = time.Second // The store estimates the time from its last look at the clock.
 	_, err := c.routers[0].Client.Database("torture").Collection("ledger").Indexes().
 		CreateOne(c.ctx, mongo.IndexModel{Keys: bson.M{"account": 1}})
-	must(t, err)
+	must.Succeed(t, err)
 	for _, shard := range c.shards {
 		probe := c.newProbe(lab, shard)
 		c.probes = append(c.probes, probe)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -48,7 +49,7 @@ const betweenHolds = 100 * time.Millisecond
 func (r *run) holdWriteLock(path string, d time.Duration) bool {
 	defer wait.Sleep(r.ctx, betweenHolds)
 	db, err := sql.Open("sqlite", path+"?_txlock=immediate&_pragma=busy_timeout(1000)")
-	must(r, err)
+	must.Succeed(r, err)
 	defer db.Close()
 	tx, err := db.Begin()
 	if err != nil { // A paused instance can have the lock.

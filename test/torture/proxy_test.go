@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // proxy forwards the instances' connections to the database. A fault offers a harm, which the proxy applies to the next
@@ -43,7 +45,7 @@ func (p *proxy) breakAll() {
 // to returns an address on loopback that leads to a server. The edits change its responses.
 func (p *proxy) to(t *testing.T, server string, edits ...func([]byte)) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	must.Succeed(t, err)
 	var running sync.WaitGroup
 	t.Cleanup(func() { _ = l.Close(); running.Wait() })
 	running.Go(func() {

@@ -77,13 +77,6 @@ func newRun(t *testing.T, place string) *run {
 	return r
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func await(t testing.TB, what string, try func() error) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {

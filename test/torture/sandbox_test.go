@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/wait"
 )
@@ -56,7 +57,7 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 		needtest.Missing(t, "this test needs root, to create namespaces: %v", err)
 	}
 	folder, err := os.MkdirTemp("/tmp", "pawl-torture-") // PostgreSQL's user must reach it.
-	must(t, err)
+	must.Succeed(t, err)
 	defer os.Remove(folder)
 	cmd := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$",
 		"-test.timeout="+(length(t)+15*time.Minute).String())
@@ -68,8 +69,8 @@ func sandbox(t *testing.T, env []string, do func(folder string)) {
 	}
 	cmd.Stderr = cmd.Stdout
 	_, err = cmd.StdinPipe() // If this process dies, the sandbox reads the pipe's end.
-	must(t, err)
-	must(t, cmd.Run())
+	must.Succeed(t, err)
+	must.Succeed(t, cmd.Run())
 }
 
 // raisePriority schedules this process ahead of its children until the test ends. It is their network and their
@@ -128,7 +129,7 @@ func newDisk(t *testing.T, folder string) volume {
 // mustBeMounted keeps a fault away from every other file system.
 func (v volume) mustBeMounted() {
 	var own, parent unix.Stat_t
-	must(v, errors.Join(unix.Stat(v.path, &own), unix.Stat(filepath.Dir(v.path), &parent)))
+	must.Succeed(v, errors.Join(unix.Stat(v.path, &own), unix.Stat(filepath.Dir(v.path), &parent)))
 	if !inSandbox() || own.Dev == parent.Dev {
 		v.Fatalf("%s must be a volume of a sandbox", v.path)
 	}
@@ -140,8 +141,8 @@ func (v volume) losePower(r *run) {
 	v.mustBeMounted()
 	r.killInstances()
 	root, err := os.Open(v.path)
-	must(v, err)
-	must(v, errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutdown, noLogFlush), root.Close()))
+	must.Succeed(v, err)
+	must.Succeed(v, errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutdown, noLogFlush), root.Close()))
 	shell(v.T, `umount "$1"; mount -o loop "$1.img" "$1"`, v.path)
 	r.startInstances()
 }
@@ -151,7 +152,7 @@ func (v volume) fill(r *run) (full bool) {
 	v.mustBeMounted()
 	defer r.harms.add(storeAway, "", time.Now())
 	ballast, err := os.Create(filepath.Join(v.path, "ballast"))
-	must(v, err)
+	must.Succeed(v, err)
 	var size int64
 	for range 20 {
 		for more := int64(16 << 20); more >= 4096 && size < 2<<30; {
@@ -164,6 +165,6 @@ func (v volume) fill(r *run) (full bool) {
 		full = full || errors.Is(err, unix.ENOSPC)
 		time.Sleep(100 * time.Millisecond)
 	}
-	must(v, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
+	must.Succeed(v, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
 	return full
 }

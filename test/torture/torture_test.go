@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -99,7 +100,7 @@ func torture(t *testing.T, create creator, folder, programs string, seed uint64)
 		r.count(otherDoubts, 0)
 		r.say("ended:%v", r.tally)
 		figures, _ := json.Marshal(r.tally)
-		must(t, os.WriteFile(filepath.Join(programs, path.Base(t.Name())+".tally"), figures, 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(programs, path.Base(t.Name())+".tally"), figures, 0o600))
 	}()
 	r.seed = seed
 	r.addLibraries(filepath.Join(programs, "instance"), job{Store: store})
@@ -122,7 +123,7 @@ func total(t *testing.T, folder string) tally {
 	for _, file := range files {
 		var part tally
 		figures, err := os.ReadFile(file)
-		must(t, cmp.Or(err, json.Unmarshal(figures, &part)))
+		must.Succeed(t, cmp.Or(err, json.Unmarshal(figures, &part)))
 		for name, n := range part {
 			sum[name] += n
 		}
@@ -150,7 +151,7 @@ func build(t *testing.T) string {
 		"writer.go": strings.Replace(string(writer), line, "clock := steppedNow\n", 1), "stepped.go": stepped,
 		"overlay": fmt.Sprintf(`{"Replace": {"../../sqlitestore/writer.go": %q, "../../sqlitestore/stepped.go": %q}}`, folder+"/writer.go", folder+"/stepped.go"),
 	} {
-		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	for name, args := range map[string][]string{
 		"pawl":     {"build", "../../cmd/pawl"},
@@ -183,9 +184,9 @@ func newSQLiteOnDisk(t *testing.T, folder string) (*run, string, setUp) {
 	r, store, s := newSQLite(t, disk.path)
 	emptyLog := func() { // Otherwise, SQLite reuses its log, and needs no room.
 		db, err := sql.Open("sqlite", filepath.Join(disk.path, "pawl.db?_pragma=busy_timeout(1000)"))
-		must(t, err)
+		must.Succeed(t, err)
 		_, _ = db.Exec("PRAGMA wal_checkpoint(TRUNCATE)") // A paused instance can have the lock.
-		must(t, db.Close())
+		must.Succeed(t, db.Close())
 	}
 	s.outages = []fault{
 		{"power lost", 3, func(*rand.Rand) bool { disk.losePower(r); return true }},

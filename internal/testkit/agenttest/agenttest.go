@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -39,11 +40,11 @@ func TypeScript(tb testing.TB, root, parent string) string {
 	copyFile(tb, client, filepath.Join(compile.Dir, "package.json"))
 
 	project := filepath.Join(parent, "typescript")
-	check(tb, os.Mkdir(project, 0o700))
-	check(tb, os.Symlink(modules, filepath.Join(project, "node_modules")))
+	must.Succeed(tb, os.Mkdir(project, 0o700))
+	must.Succeed(tb, os.Symlink(modules, filepath.Join(project, "node_modules")))
 	examples := filepath.Join(root, "examples/agents/typescript")
 	files, err := os.ReadDir(examples)
-	check(tb, err)
+	must.Succeed(tb, err)
 	for _, f := range files {
 		if f.Type().IsRegular() {
 			copyFile(tb, project, filepath.Join(examples, f.Name()))
@@ -56,13 +57,6 @@ func TypeScript(tb testing.TB, root, parent string) string {
 func copyFile(tb testing.TB, dir, file string) {
 	tb.Helper()
 	text, err := os.ReadFile(file)
-	check(tb, err)
-	check(tb, os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o600))
-}
-
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must.Succeed(tb, err)
+	must.Succeed(tb, os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o600))
 }

@@ -25,6 +25,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -77,13 +78,6 @@ type Server struct {
 	stdin   io.WriteCloser
 }
 
-func (l Lab) must(err error) {
-	l.Helper()
-	if err != nil {
-		l.Fatal(err)
-	}
-}
-
 // Await calls try until it succeeds, and fails the test after three minutes. what describes the condition.
 func (l Lab) Await(what string, try func() error) {
 	l.Helper()
@@ -99,7 +93,7 @@ func (l Lab) Await(what string, try func() error) {
 // Connect returns a client that is disconnected when the test ends.
 func (l Lab) Connect(uri string) *mongo.Client {
 	client, err := mongo.Connect(options.Client().ApplyURI(uri))
-	l.must(err)
+	must.Succeed(l, err)
 	l.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond) // The server may be dead.
 		defer cancel()
@@ -129,7 +123,7 @@ func (l Lab) startServer(program string, args ...string) *Server {
 		disk = "/dev/shm"
 	}
 	dir, err := os.MkdirTemp(cmp.Or(l.Folder, disk), "pawl-mongo-")
-	l.must(err)
+	must.Succeed(l, err)
 	s := &Server{Address: "127.0.0.1:" + port, lab: l, dir: dir, command: append([]string{
 		program, "--bind_ip=127.0.0.1", "--port=" + port, "--nounixsocket", "--quiet", "--slowms=60000",
 		"--networkMessageCompressors=disabled",
@@ -172,7 +166,7 @@ func (s *Server) Start() {
 	s.process.Dir = s.dir
 	var err error
 	s.stdin, err = s.process.StdinPipe()
-	s.lab.must(cmp.Or(err, s.process.Start()))
+	must.Succeed(s.lab, cmp.Or(err, s.process.Start()))
 }
 
 // Kill stops the server with SIGKILL, and keeps its data.
@@ -185,7 +179,7 @@ func (s *Server) Kill() {
 // Extended JSON.
 func (s *Server) Run(limit time.Duration, format string, args ...any) (bson.Raw, error) {
 	var command bson.D
-	s.lab.must(bson.UnmarshalExtJSON(fmt.Appendf(nil, format, args...), false, &command))
+	must.Succeed(s.lab, bson.UnmarshalExtJSON(fmt.Appendf(nil, format, args...), false, &command))
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return s.Client.Database("admin").RunCommand(ctx, command).Raw()

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -31,39 +32,32 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) check(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
 func (f *fixture) run() error { return Run(f.Context(), f.path, f.to, func(string) {}) }
 
 // move runs a move that must succeed, and opens the target.
 func (f *fixture) move() driver.Store {
 	f.Helper()
-	f.check(f.run())
+	must.Succeed(f, f.run())
 	return enginetest.Open(f.T, f.to.URL)
 }
 
 func (f *fixture) execInFile(statement string) {
 	f.Helper()
 	src, err := openSource(f.Context(), f.path)
-	f.check(err)
+	must.Succeed(f, err)
 	defer src.close()
 	_, err = src.tx.ExecContext(f.Context(), statement)
-	f.check(err)
-	f.check(src.tx.Commit())
+	must.Succeed(f, err)
+	must.Succeed(f, src.tx.Commit())
 }
 
 func (f *fixture) execInTarget(statement string) {
 	f.Helper()
 	db, err := sql.Open("pgx", f.to.URL)
-	f.check(err)
+	must.Succeed(f, err)
 	defer db.Close()
 	_, err = db.ExecContext(f.Context(), statement)
-	f.check(err)
+	must.Succeed(f, err)
 }
 
 // newOperation returns an operation under an idempotency key, whose lease ends at once.
@@ -114,7 +108,7 @@ func (f *fixture) accepts(url string) bool {
 func (f *fixture) operations(s driver.Store) []driver.Operation {
 	f.Helper()
 	page, err := s.Operations(f.Context(), driver.Filter{})
-	f.check(err)
+	must.Succeed(f, err)
 	return page.Items
 }
 
@@ -123,9 +117,9 @@ func (f *fixture) takeNotifications(s driver.Store, problem string) (keys []stri
 	f.Helper()
 	notifier := s.(driver.Notifier)
 	taken, err := notifier.TakeNotices(f.Context(), []string{driver.EventSettled}, 100, time.Hour)
-	f.check(err)
+	must.Succeed(f, err)
 	for _, n := range taken {
-		f.check(notifier.AnswerNotice(f.Context(), n, problem, 0))
+		must.Succeed(f, notifier.AnswerNotice(f.Context(), n, problem, 0))
 		keys = append(keys, fmt.Sprint(n.Operation.Use.Name, ", attempt ", n.Attempts))
 	}
 	return keys

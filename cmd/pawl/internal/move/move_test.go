@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -90,15 +91,15 @@ func TestMoveKeepsUnusualValues(t *testing.T) {
 		f.settle(f.file, f.admit(f.file, newOperation(f.file, "empty result")), []byte{})
 		erased := f.admit(f.file, newOperation(f.file, "erased"))
 		f.settle(f.file, erased, []byte("secret"))
-		f.check(f.file.Erase(t.Context(), erased.ID, make([]byte, 64)))
+		must.Succeed(f, f.file.Erase(t.Context(), erased.ID, make([]byte, 64)))
 		f.admit(f.file, newOperation(f.file, "unsettled"))
 		epoch, err := f.file.RaiseEpoch(t.Context())
-		f.check(err)
+		must.Succeed(f, err)
 		before := f.operations(f.file)
 
 		moved := f.move()
 		known, err := moved.Find(t.Context(), erased.ID)
-		f.check(err)
+		must.Succeed(f, err)
 		want := []any{f.file.Identity(), epoch, before}
 		if diff := cmp.Diff(want, []any{moved.Identity(), known.Epoch, f.operations(moved)}); diff != "" {
 			t.Errorf("PostgreSQL %d (-file +target):\n%s", major, diff)
@@ -111,12 +112,12 @@ func TestMoveKeepsFormerGrantLifetime(t *testing.T) { // [P1]
 	first := f.file.Identity().Timings.MaxGrantLifetime
 	for _, lifetime := range []time.Duration{first + time.Hour, first + 2*time.Hour} {
 		options := &sqlitestore.Options{Timings: timings.Timings{MaxGrantLifetime: lifetime}, AdoptTimings: true}
-		f.check(sqlitestore.Migrate(t.Context(), f.path, options))
+		must.Succeed(f, sqlitestore.Migrate(t.Context(), f.path, options))
 	}
 	before, err := f.file.Find(t.Context(), driver.OperationID{1})
-	f.check(err)
+	must.Succeed(f, err)
 	after, err := f.move().Find(t.Context(), driver.OperationID{1})
-	f.check(err)
+	must.Succeed(f, err)
 	want := *before.Limits
 	want.Former = []driver.FormerLifetime{{Before: want.Former[1].Before, Max: first}}
 	if diff := cmp.Diff(&want, after.Limits); diff != "" {
@@ -135,7 +136,7 @@ func TestMoveSendsEachUndeliveredNotificationOnce(t *testing.T) {
 		}
 	}
 	f.settle(f.file, settledLate, []byte("ok"))
-	f.check(f.file.ChangePace(t.Context(), "chat", func(string, time.Time) string { return "paused" }))
+	must.Succeed(f, f.file.ChangePace(t.Context(), "chat", func(string, time.Time) string { return "paused" }))
 
 	moved := f.move()
 	f.settle(moved, settlesLater, []byte("ok"))
@@ -150,7 +151,7 @@ func TestMoveSendsEachUndeliveredNotificationOnce(t *testing.T) {
 	if diff := cmp.Diff(want, sent); diff != "" {
 		t.Errorf("the notifications after the move (-want +got):\n%s", diff)
 	}
-	f.check(moved.(driver.Pacer).ChangePace(t.Context(), "chat", func(state string, _ time.Time) string {
+	must.Succeed(f, moved.(driver.Pacer).ChangePace(t.Context(), "chat", func(state string, _ time.Time) string {
 		if state != "paused" {
 			t.Errorf("the chat's rate limit is %q", state)
 		}
@@ -212,7 +213,7 @@ func TestSealedFileMovesOnlyOnce(t *testing.T) { // [A15]
 	if !errors.Is(err, driver.ErrUnavailable) {
 		t.Fatalf("the interrupted move returned %v", err)
 	}
-	f.check(f.run())
+	must.Succeed(f, f.run())
 	f.execInTarget("DROP SCHEMA pawl CASCADE")
 	for _, schema := range []string{abandoned.Schema, "pawl", "another"} {
 		f.to.Schema = schema
@@ -228,7 +229,7 @@ func TestMoveWorksThroughPoolerAndWarnsOfOwnTables(t *testing.T) {
 	f.execInFile("CREATE TABLE ledger (id INTEGER PRIMARY KEY AUTOINCREMENT)")
 	f.to.URL = pgtest.Shared(t, pgtest.Newest(t)).Pooler(t, f.to.URL)
 	var progress string
-	f.check(Run(t.Context(), f.path, f.to, func(line string) { progress += line + "\n" }))
+	must.Succeed(f, Run(t.Context(), f.path, f.to, func(line string) { progress += line + "\n" }))
 	if strings.Count(progress, "Warning") != 1 || !strings.Contains(progress, `"ledger"`) {
 		t.Errorf("the progress must have one warning, about the table ledger:\n%s", progress)
 	}
@@ -242,13 +243,13 @@ func TestSealedFileRejectsMovedBackup(t *testing.T) { // [A15]
 	f := newFixture(t)
 	backup := f.path + ".backup"
 	src, err := openSource(t.Context(), f.path)
-	f.check(err)
+	must.Succeed(f, err)
 	_, err = src.db.ExecContext(t.Context(), "VACUUM INTO ?", backup)
 	src.close()
-	f.check(err)
+	must.Succeed(f, err)
 	rehearsal := storeurl.Address{URL: f.to.URL, Schema: "rehearsal"}
-	f.check(Run(t.Context(), backup, rehearsal, func(string) {}))
-	f.check(f.run())
+	must.Succeed(f, Run(t.Context(), backup, rehearsal, func(string) {}))
+	must.Succeed(f, f.run())
 
 	f.to = rehearsal
 	err = f.run()

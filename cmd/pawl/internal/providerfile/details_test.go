@@ -10,14 +10,15 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func withDetails(details string) driver.Operation {
-	return driver.Operation{Intent: must(rules.NewIntent("k", []byte(details)))}
+	return driver.Operation{Intent: must.Value(rules.NewIntent("k", []byte(details)))}
 }
 
 func TestNestedDetailsMustFit(t *testing.T) {
-	p := must(Load(payPalFile, ignore))
+	p := must.Value(Load(payPalFile, ignore))
 	const amount = `"amount": {"value": "1.00", "currency_code": "USD"}`
 	for details, want := range map[string]string{
 		`"amount": {"value": "1.00"}`:                                       `details.amount must have exactly the fields ["currency_code" "value"]`,
@@ -39,7 +40,7 @@ func TestNestedDetailsMustFit(t *testing.T) {
 
 // TestOptionalDetails: each given detail is sent, and a missing one leaves no empty field.
 func TestOptionalDetails(t *testing.T) {
-	p := must(Load(writeEdited(t,
+	p := must.Value(Load(writeEdited(t,
 		"example: {v: x}", "example: {v: x, cc: a, to: {name: a, floor: 1}}\noptional: [cc, to, to.floor]",
 		"{Idem", `{Cc: "{{details.cc}}", Idem`,
 		"{v: v}", "{v: v, cc: copy, to.name: name}",
@@ -53,12 +54,12 @@ func TestOptionalDetails(t *testing.T) {
 		`{"to":{"floor":0,"name":"n"},"v":"x"}`: `/credits  {"all":[],"floor":0,"name":"n","v":"x"}`,
 	} {
 		op := withDetails(details)
-		r := must(p.newRenderer(op, fakeSecret).buildRequest(p.file.Request))
-		if got := r.URL.RequestURI() + " " + r.Header.Get("Cc") + " " + string(must(io.ReadAll(r.Body))); got != want {
+		r := must.Value(p.newRenderer(op, fakeSecret).buildRequest(p.file.Request))
+		if got := r.URL.RequestURI() + " " + r.Header.Get("Cc") + " " + string(must.Value(io.ReadAll(r.Body))); got != want {
 			t.Errorf("%s is sent as %s, want %s", details, got, want)
 		}
 		record := recordReader{record: []byte(`{"v": "x", "copy": "b", "name": "n"}`), paths: p.file.Record.Details}
-		if theirs := must(p.intentOf(record, op.Intent)); !rules.IntentsMatch(op.Intent, theirs,
+		if theirs := must.Value(p.intentOf(record, op.Intent)); !rules.IntentsMatch(op.Intent, theirs,
 			rules.OutcomeSucceeded) {
 			t.Errorf("%s is found as %s", details, theirs.Details)
 		}
@@ -67,10 +68,10 @@ func TestOptionalDetails(t *testing.T) {
 
 // Unless the file names one of an object's fields, the object can have any fields. A key can contain a dot.
 func TestObjectsSentWhole(t *testing.T) {
-	p := must(Load(writeEdited(t, "{v: x}", "{v: {a: 1}, v.a: x}",
+	p := must.Value(Load(writeEdited(t, "{v: x}", "{v: {a: 1}, v.a: x}",
 		body, `json: {v: "{{details.v}}", w: "{{details.v.a}}"}`), ignore))
-	r := must(p.newRenderer(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), fakeSecret).buildRequest(p.file.Request))
-	if got := string(must(io.ReadAll(r.Body))); got != `{"v":{"b":2},"w":"y"}` {
+	r := must.Value(p.newRenderer(withDetails(`{"v": {"b": 2}, "v.a": "y"}`), fakeSecret).buildRequest(p.file.Request))
+	if got := string(must.Value(io.ReadAll(r.Body))); got != `{"v":{"b":2},"w":"y"}` {
 		t.Errorf("the body is %s", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 const ready = "../../../../deploy/providers/"
@@ -47,7 +48,7 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 			t.Error("the trial called the file's host")
 		})
 		var got []string
-		for _, s := range must(p.DryRun(t.Context()))[len(p.describeRequests()):] {
+		for _, s := range must.Value(p.DryRun(t.Context()))[len(p.describeRequests()):] {
 			for i, line := range s.Lines {
 				s.Lines[i] = step.ReplaceAllString(line, "$1")
 			}
@@ -60,8 +61,8 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 }
 
 func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
-	p := must(Load(writeEdited(t, "refused: [422]", ""), ignore))
-	refusal := must(p.DryRun(t.Context()))[len(p.describeRequests())+1]
+	p := must.Value(Load(writeEdited(t, "refused: [422]", ""), ignore))
+	refusal := must.Value(p.DryRun(t.Context()))[len(p.describeRequests())+1]
 	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so the outcome is unknown") {
 		t.Errorf("the section is %+v", refusal)
 	}
@@ -97,7 +98,7 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 	} {
 		p := loadWithServer(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
 			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " +
-				string(must(io.ReadAll(r.Body))))
+				string(must.Value(io.ReadAll(r.Body))))
 			if routes[got] == nil || r.Header.Get("Authorization") != "Bearer SECRET" {
 				t.Errorf("%s sent %s", name, got)
 				return

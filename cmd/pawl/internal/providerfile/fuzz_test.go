@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // FuzzTemplate checks that a detail is either rejected or rendered unchanged in its own position. It sends nothing.
@@ -40,10 +41,10 @@ func FuzzTemplate(f *testing.F) {
 		var request, inPath, inHeader config.ProviderRequest
 		request.Query = map[string]string{"v": template}
 		request.JSON.Value = map[string]any{"v": template}
-		r := must(newRenderer().buildRequest(request)) // these positions can escape any text
+		r := must.Value(newRenderer().buildRequest(request)) // these positions can escape any text
 		want("query", r.URL.Query(), url.Values{"v": {text}})
 		var fields map[string]string
-		want("JSON error", json.Unmarshal(must(io.ReadAll(r.Body)), &fields), nil)
+		want("JSON error", json.Unmarshal(must.Value(io.ReadAll(r.Body)), &fields), nil)
 		want("JSON", fields, map[string]string{"v": text})
 
 		inPath.Path = "/a/{{details.v}}/b"

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestCallsShareOneToken(t *testing.T) {
@@ -26,13 +27,13 @@ func TestCallsShareOneToken(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	got := must(p.accessToken(t.Context()))
+	got := must.Value(p.accessToken(t.Context()))
 	if n := tokens.requests.Load(); n != 1 || got.renewAt.IsZero() ||
 		time.Until(got.renewAt) > time.Hour-renewalMargin {
 		t.Errorf("%d requests for a token, which is renewed at %v", n, got.renewAt)
 	}
 	got.renewAt = time.Now()
-	if must(p.accessToken(t.Context())); tokens.requests.Load() != 2 {
+	if must.Value(p.accessToken(t.Context())); tokens.requests.Load() != 2 {
 		t.Error("a token was used until its expiry")
 	}
 }
@@ -40,7 +41,7 @@ func TestCallsShareOneToken(t *testing.T) {
 // Some providers return the same token until it expires. Pawl must not fetch it again for each call.
 func TestNearlyExpiredTokenIsReused(t *testing.T) {
 	p := loadWithServer(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
-	got := must(p.accessToken(t.Context()))
+	got := must.Value(p.accessToken(t.Context()))
 	if left := got.renewAt.Sub(got.fetchedAt); left <= 0 || left >= 50*time.Second {
 		t.Errorf("the token is renewed after %v", left)
 	}
@@ -57,7 +58,7 @@ func TestSecretInForm(t *testing.T) {
 			}
 			sendJSON(w, 200, object{"access_token": "t"})
 		})
-	must(p.accessToken(t.Context()))
+	must.Value(p.accessToken(t.Context()))
 }
 
 // Because nothing is sent, the outcome is never unknown.

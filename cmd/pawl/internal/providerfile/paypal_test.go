@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 const payPalFile = "testdata/paypal-refund.yaml"
@@ -220,7 +221,7 @@ func TestTokenEndsEarly(t *testing.T) {
 	r, m := startPayPal(t, payPalState{status: "COMPLETED"})
 	r.execute("first", "")
 	m.change(func(s *payPalState) { s.token = "" })
-	must(r.provider.accessToken(t.Context())).fetchedAt = time.Now().Add(-time.Hour)
+	must.Value(r.provider.accessToken(t.Context())).fetchedAt = time.Now().Add(-time.Hour)
 	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
 	r.want(r.after(time.Minute), pawl.StatusSucceeded)
 	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.alarms() != 0 {

@@ -21,6 +21,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -44,13 +45,6 @@ record: {result: id, status: s, succeeded: [paid], failed: [declined], operation
 	paid = `{"id":"cr_1","s":"paid","op":"` + id + `","v":"x"}`
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func write(t *testing.T, path, text string) string {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -72,7 +66,7 @@ func ignore(...string) {}
 func loadWithServer(t *testing.T, path string, h http.HandlerFunc) *Provider {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	p := must(Load(path, ignore))
+	p := must.Value(Load(path, ignore))
 	p.file.Host = server.URL
 	return p
 }
@@ -85,7 +79,7 @@ func respond(status int, body string) http.HandlerFunc {
 }
 
 func callWith(v any) core.Call {
-	return core.Call{Operation: driver.Operation{Intent: must(rules.NewIntent("k", encode(map[string]any{"v": v})))}}
+	return core.Call{Operation: driver.Operation{Intent: must.Value(rules.NewIntent("k", encode(map[string]any{"v": v})))}}
 }
 
 // A provider that keeps connections alive reads the second request, and then drops the connection [E1].
@@ -93,12 +87,12 @@ func TestDroppedConnectionIsNotRetried(t *testing.T) {
 	for name, template := range map[string]string{"a body": body, "no body": `query: {v: "{{details.v}}"}`} {
 		var calls atomic.Int32
 		p := loadWithServer(t, writeEdited(t, body, template), func(w http.ResponseWriter, r *http.Request) {
-			if must(io.ReadAll(r.Body)); calls.Add(1) == 2 {
+			if must.Value(io.ReadAll(r.Body)); calls.Add(1) == 2 {
 				panic(http.ErrAbortHandler)
 			}
 			respond(201, paid)(w, r)
 		})
-		must(p.perform(t.Context(), callWith("x")))
+		must.Value(p.perform(t.Context(), callWith("x")))
 		if out, err := p.perform(t.Context(), callWith("x")); err == nil || calls.Load() != 2 {
 			t.Errorf("with %s, two calls arrived as %d, and the second one is %v", name, calls.Load(), out.Type)
 		}
@@ -112,15 +106,15 @@ func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 	server.EnableHTTP2, server.Config.ErrorLog = true, slog.NewLogLogger(slog.DiscardHandler, 0)
 	server.StartTLS()
 	defer server.Close()
-	p := must(Load(writeEdited(t, "http://127.0.0.1", server.URL), ignore))
-	if out := must(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent ||
+	p := must.Value(Load(writeEdited(t, "http://127.0.0.1", server.URL), ignore))
+	if out := must.Value(p.perform(t.Context(), callWith("x"))); out.Type != rules.OutcomeNotSent ||
 		!strings.Contains(out.Reason, "certificate") {
 		t.Errorf("with an unknown authority: %+v", out)
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
 	p.client.Transport.(*http.Transport).TLSClientConfig.RootCAs = roots
-	if out := must(p.perform(t.Context(), callWith("x"))); string(out.Result) != "HTTP/1.1" {
+	if out := must.Value(p.perform(t.Context(), callWith("x"))); string(out.Result) != "HTTP/1.1" {
 		t.Errorf("the call used %q; HTTP/2 can repeat a request", out.Result)
 	}
 }
@@ -161,7 +155,7 @@ func TestSecretsAreRereadAndNeverShown(t *testing.T) {
 		"sk_1\n": "Bearer sk_1", "\ufeffsk_2\r\n": "Bearer sk_2", "": "", "sk_3\nsk_4": "",
 	} {
 		write(t, p.file.SecretFiles["key"], text)
-		out := must(p.perform(t.Context(), callWith("x")))
+		out := must.Value(p.perform(t.Context(), callWith("x")))
 		_, err := Handlers(config.Config{Kinds: map[string]config.Kind{"k": {ProviderFile: path}}}, ignore)
 		unusable := want == ""
 		if string(out.Result) != want || unusable != (out.Type == rules.OutcomeNotSent) ||
@@ -197,18 +191,18 @@ func TestReasonsOmitSensitiveData(t *testing.T) {
 	} {
 		p := loadWithServer(t, writeEdited(t, body, `query: {v: "{{details.v}}", key: "{{secrets.key}}"}`), h)
 		var log bytes.Buffer
-		gate := must(pawl.New(t.Context(), must(memstore.New(nil)),
+		gate := must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)),
 			&pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&log, nil))},
 			toPublicHandler(p.handler("k"))))
 		r := pawl.Request{
 			Under:  pawl.Key("1"),
 			Caller: pawl.Caller{Principal: "alice"},
-			Intent: must(pawl.NewIntent("k", []byte(`{"v":"x","private":1}`))),
+			Intent: must.Value(pawl.NewIntent("k", []byte(`{"v":"x","private":1}`))),
 		}
 		if _, err := gate.Execute(t.Context(), r); !errors.Is(err, pawl.ErrInvalid) {
 			t.Errorf("with other details: %v", err)
 		}
-		r.Intent = must(pawl.NewIntent("k", []byte(`{"v":"private"}`))) // the key is still unused
+		r.Intent = must.Value(pawl.NewIntent("k", []byte(`{"v":"private"}`))) // the key is still unused
 		op, _ := gate.Execute(t.Context(), r)
 		_ = gate.Close()
 		for _, text := range []string{op.Reason, log.String()} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // explicitWebhook sets every field path itself.
@@ -194,14 +195,14 @@ func TestWebhookThatCanNeverMatchIsReported(t *testing.T) {
 }
 
 func TestSampleThatLooksPendingIsReported(t *testing.T) {
-	p := must(Load(shippedFiles+"resend-email.yaml", ignore))
+	p := must.Value(Load(shippedFiles+"resend-email.yaml", ignore))
 	for body, want := range map[string]int{
 		`{"id":"1","status":"sent"}`:             0,
 		`{"id":"1","batch":{"state":"PENDING"}}`: 1,
 		`id=1&status=queued`:                     1,
 	} {
 		warnings := 0
-		must(p.ReadSample([]byte(body), func(texts ...string) { warnings += len(texts) }))
+		must.Value(p.ReadSample([]byte(body), func(texts ...string) { warnings += len(texts) }))
 		if warnings != want {
 			t.Errorf("%s got %d warnings", body, warnings)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // TestDetailsStayData: in each position, a detail arrives as exactly one unchanged value, or nothing is sent.
@@ -23,7 +24,7 @@ func TestDetailsStayData(t *testing.T) {
 		"a\r\nX-Admin: 1", "a\n", "a\tb", " a", "é\u2028", "{{secrets.key}}", "$1",
 	}
 	anyPath := []string{"../admin", "..", ".", "", "a/b", `a\b`, "a\r\nX-Admin: 1", "a\n", "a\tb"}
-	query := func(text string) any { return must(url.ParseQuery(text)) }
+	query := func(text string) any { return must.Value(url.ParseQuery(text)) }
 	single := func(v string) any { return url.Values{"v": {v}} }
 	header := func(r *http.Request) any { return r.Header["V"] }
 	for name, c := range map[string]struct {
@@ -77,7 +78,7 @@ func TestDetailsStayData(t *testing.T) {
 }
 
 func TestDetailsMustFit(t *testing.T) {
-	p := must(Load(writeEdited(t, "/found", `"/found/{{details.v}}"`), ignore))
+	p := must.Value(Load(writeEdited(t, "/found", `"/found/{{details.v}}"`), ignore))
 	for details, want := range map[string]string{
 		`{}`: "exactly", `{"v":"x","w":1}`: "exactly", `{"v":1}`: "must be text", `{"v":null}`: "must be text", `{"v":{"a":1}}`: "must be text",
 		`{"v":"../x"}`: "in a path", // of the lookup
@@ -91,11 +92,11 @@ func TestDetailsMustFit(t *testing.T) {
 }
 
 func TestJSONKeepsTypes(t *testing.T) {
-	p := must(Load(writeEdited(t, "{v: x}", "{v: [1]}",
+	p := must.Value(Load(writeEdited(t, "{v: x}", "{v: [1]}",
 		body, `json: {v: "{{details.v}}", a: [2.50, "1", 2024-01-31, no, true, null, {}, []]}`), ignore))
-	r := must(p.newRenderer(callWith([]any{9007199254740991.0, "a"}).Operation, fakeSecret).
+	r := must.Value(p.newRenderer(callWith([]any{9007199254740991.0, "a"}).Operation, fakeSecret).
 		buildRequest(p.file.Request))
-	if got := string(must(io.ReadAll(r.Body))); got != `{"a":[2.50,"1","2024-01-31","no",true,null,{},[]],`+
+	if got := string(must.Value(io.ReadAll(r.Body))); got != `{"a":[2.50,"1","2024-01-31","no",true,null,{},[]],`+
 		`"v":[9007199254740991,"a"]}` {
 		t.Errorf("the body is %s", got)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func paidWith(old, now string) string { return strings.Replace(paid, old, now, 1) }
@@ -30,7 +31,7 @@ func TestRecordDeterminesOutcome(t *testing.T) {
 	}
 	for _, name := range []string{`"op"`, `"v"`} {
 		sample := []byte(paidWith(name, `"other"`))
-		if _, err := must(Load(writeEdited(t), ignore)).ReadSample(sample, ignore); err == nil ||
+		if _, err := must.Value(Load(writeEdited(t), ignore)).ReadSample(sample, ignore); err == nil ||
 			!strings.Contains(err.Error(), name) {
 			t.Errorf("a sample without %s: %v", name, err)
 		}
@@ -114,7 +115,7 @@ func TestLookupClassifiesRecords(t *testing.T) {
 func TestNonstandardResponsesAreParsed(t *testing.T) {
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	must(io.WriteString(packer, paid))
+	must.Value(io.WriteString(packer, paid))
 	_ = packer.Close()
 	for name, c := range map[string]struct {
 		h      http.HandlerFunc

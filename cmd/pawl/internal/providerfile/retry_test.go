@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -153,7 +154,7 @@ func TestCallWindow(t *testing.T) { // [E5]
 		{resendFile, "0.5d", 12 * time.Hour},
 		{resendFile, "3d", 24*time.Hour - 72*time.Second}, // after that, Resend could have forgotten the key
 	} {
-		h := must(Load(copied(t, c.path, "for: 1d", "for: "+c.written), ignore)).handler("k")
+		h := must.Value(Load(copied(t, c.path, "for: 1d", "for: "+c.written), ignore)).handler("k")
 		if got := h.TimingsOn(timings.Timings{}.Filled()).CallWindow; got != c.want {
 			t.Errorf("%s with %s: got %v, want %v", c.path, c.written, got, c.want)
 		}
@@ -191,7 +192,7 @@ func TestEach401IsLogged(t *testing.T) {
 
 func TestErrorCodesDetermineOutcome(t *testing.T) {
 	const unknown, failed, notSent = rules.OutcomeUnknown, rules.OutcomeFailed, rules.OutcomeNotSent
-	p := must(Load(writeEdited(t,
+	p := must.Value(Load(writeEdited(t,
 		"example:", "code_at: [error.code, error]\ntry_later: {codes: [busy], for: 1h}\nexample:",
 		"refused: [422]", "refused: [422]\n  refused_codes: [closed, 21211]"), ignore))
 	for _, c := range []struct {
@@ -306,7 +307,7 @@ func TestLookupByID(t *testing.T) {
 
 // TestUnusableID: text that isn't an ID is neither shown nor sent [S2].
 func TestUnusableID(t *testing.T) {
-	p := must(Load(payPalFile, ignore))
+	p := must.Value(Load(payPalFile, ignore))
 	for _, id := range []string{`null`, `""`, `"../private"`, `"private text"`, `{"private": 1}`} {
 		out := p.classifyResponse(response{status: 201, body: []byte(`{"status": "PENDING", "id": ` + id + `}`)})
 		if out.Type != rules.OutcomeUnknown || out.ProviderID != "" || out.Problem == nil ||

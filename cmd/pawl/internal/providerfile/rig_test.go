@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -47,7 +48,7 @@ func (l *lockedText) String() string {
 
 // copied writes a file with pairs of replacements into a new folder, along with each secret that it names.
 func copied(t *testing.T, path string, pairs ...string) string {
-	text := string(must(os.ReadFile(path)))
+	text := string(must.Value(os.ReadFile(path)))
 	for i := 0; i < len(pairs); i += 2 {
 		if !strings.Contains(text, pairs[i]) {
 			t.Fatalf("%s doesn't have %q", path, pairs[i])
@@ -55,7 +56,7 @@ func copied(t *testing.T, path string, pairs ...string) string {
 		text = strings.ReplaceAll(text, pairs[i], pairs[i+1])
 	}
 	path = write(t, filepath.Join(t.TempDir(), "provider.yaml"), text)
-	for _, secret := range must(Load(path, ignore)).secretPaths() {
+	for _, secret := range must.Value(Load(path, ignore)).secretPaths() {
 		write(t, secret, "the-secret")
 	}
 	return path
@@ -64,7 +65,7 @@ func copied(t *testing.T, path string, pairs ...string) string {
 func newRig(t *testing.T, path string, h http.HandlerFunc) *rig {
 	r := &rig{T: t, provider: loadWithServer(t, path, h)}
 	now := func() time.Time { return time.Unix(1<<30, r.passed.Load()) }
-	r.store = must(memstore.New(&memstore.Options{Now: now}))
+	r.store = must.Value(memstore.New(&memstore.Options{Now: now}))
 	t.Cleanup(func() { _ = r.store.Close() })
 	r.restart()
 	return r
@@ -73,7 +74,7 @@ func newRig(t *testing.T, path string, h http.HandlerFunc) *rig {
 // restart replaces the gate, so that only what the store has is known.
 func (r *rig) restart() {
 	c := &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
-	gate := must(pawl.New(r.Context(), r.store, c, toPublicHandler(r.provider.handler(dryRunKind))))
+	gate := must.Value(pawl.New(r.Context(), r.store, c, toPublicHandler(r.provider.handler(dryRunKind))))
 	r.Cleanup(func() { _ = gate.Close() })
 	r.gate = gate
 }
@@ -87,7 +88,7 @@ func (r *rig) execute(key, details string) pawl.Operation {
 	r.request = pawl.Request{
 		Under:  pawl.Key(key),
 		Caller: pawl.Caller{Principal: "alice"},
-		Intent: must(pawl.NewIntent(dryRunKind, []byte(details))),
+		Intent: must.Value(pawl.NewIntent(dryRunKind, []byte(details))),
 	}
 	op, err := r.gate.Execute(r.Context(), r.request)
 	if op.ID == "" {

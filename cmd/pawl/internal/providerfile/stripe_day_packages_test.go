@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/timings"
@@ -50,7 +51,7 @@ func newPackageClient(d *stripeDay, language, action string) *packageClient {
 	idempotency := timings.Provider{
 		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
 	}
-	server := httptest.NewServer(must(service.New(d.Context(), d.gate, tokens.Authenticate, &service.Options{
+	server := httptest.NewServer(must.Value(service.New(d.Context(), d.gate, tokens.Authenticate, &service.Options{
 		Tasks:  map[string]timings.Kind{kind: {Provider: idempotency}},
 		Logger: slog.New(slog.DiscardHandler),
 	})))
@@ -61,8 +62,8 @@ func newPackageClient(d *stripeDay, language, action string) *packageClient {
 	program.Env = append(program.Env, "PAWL_SERVER="+server.URL, "PAWL_TOKEN="+token,
 		"BILLING_URL="+billing.URL, "STRIPE_URL="+d.provider.file.Host, "STRIPE_API_KEY=made-up", "HOME="+d.TempDir())
 	program.Stderr = &d.log
-	c.input = must(program.StdinPipe())
-	c.output = bufio.NewScanner(must(program.StdoutPipe()))
+	c.input = must.Value(program.StdinPipe())
+	c.output = bufio.NewScanner(must.Value(program.StdoutPipe()))
 	if err := program.Start(); err != nil {
 		d.Fatal(err)
 	}
@@ -73,7 +74,7 @@ func newPackageClient(d *stripeDay, language, action string) *packageClient {
 // command returns the program that runs an action of the language's example.
 func (c *packageClient) command(language, action string) *exec.Cmd {
 	needtest.SecondTier(c.T, needtest.Languages)
-	root := must(filepath.Abs("../../../.."))
+	root := must.Value(filepath.Abs("../../../.."))
 	tools := cmp.Or(os.Getenv("PAWL_CACHE"), root+"/.cache") + "/sdk"
 	if _, err := os.Stat(tools + "/npm/installed"); err != nil {
 		needtest.Missing(c.T, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
@@ -134,7 +135,7 @@ func (c *packageClient) serveBilling(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	body := must(io.ReadAll(r.Body))
+	body := must.Value(io.ReadAll(r.Body))
 	r.Form = url.Values{
 		"payment_intent":      {textAt(body, "order")},
 		"amount":              {textAt(body, "amount")},

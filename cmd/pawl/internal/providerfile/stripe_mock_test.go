@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/webhook"
 )
 
@@ -78,7 +79,7 @@ func (s *stripeMock) create(w http.ResponseWriter, r *http.Request) {
 		refund := &stripeRefund{
 			ID:       fmt.Sprint("re_", len(s.responses)+1),
 			Status:   "succeeded",
-			Amount:   must(strconv.Atoi(r.FormValue("amount"))),
+			Amount:   must.Value(strconv.Atoi(r.FormValue("amount"))),
 			Currency: "usd",
 			Payment:  r.FormValue("payment_intent"),
 			Created:  s.now().Unix(),

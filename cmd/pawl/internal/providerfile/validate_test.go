@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // TestLoadRejectsInvalidFiles only loads files. It sends nothing.
@@ -115,7 +116,7 @@ func TestLoadRejectsInvalidPayPalFiles(t *testing.T) {
 	for _, status := range []string{"200", "307", "408", "409", "500", "503"} {
 		cases = append(cases, [3]string{"[401, 429]", "[" + status + "]", "try_later.statuses has " + status})
 	}
-	file := string(must(os.ReadFile(payPalFile)))
+	file := string(must.Value(os.ReadFile(payPalFile)))
 	for _, c := range cases {
 		path := write(t, filepath.Join(t.TempDir(), "paypal.yaml"), strings.Replace(file, c[0], c[1], 1))
 		_, err := Load(path, ignore)
@@ -127,12 +128,12 @@ func TestLoadRejectsInvalidPayPalFiles(t *testing.T) {
 }
 
 func warningsOf(path string) (texts []string) {
-	p := must(Load(path, func(more ...string) { texts = append(texts, more...) }))
+	p := must.Value(Load(path, func(more ...string) { texts = append(texts, more...) }))
 	return append(texts, p.Advice()...)
 }
 
 func TestRiskySettingsCauseWarnings(t *testing.T) {
-	for _, path := range append(must(filepath.Glob(ready+"*.yaml")), payPalFile, twilioFile) {
+	for _, path := range append(must.Value(filepath.Glob(ready+"*.yaml")), payPalFile, twilioFile) {
 		if got := warningsOf(path); got != nil {
 			t.Errorf("%s: %q", path, got)
 		}

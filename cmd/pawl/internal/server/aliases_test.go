@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 const (
@@ -33,11 +34,11 @@ func (d *deployment) failReload(p *process, edit func(text string) string) {
 	d.Helper()
 	path := filepath.Join(d.dir, "pawl.yaml")
 	before, err := os.ReadFile(path)
-	d.must(err)
+	must.Succeed(d, err)
 	text := edit(string(before))
 	d.write("pawl.yaml", text)
 	if text == "" {
-		d.must(os.Remove(path))
+		must.Succeed(d, os.Remove(path))
 	}
 	next, loadErr := config.Load(path, nil)
 	if loadErr != nil {
@@ -80,7 +81,7 @@ func TestFailedReloadKeepsAliases(t *testing.T) { // [Q3]
 				if status := approveTwice("t-1"); status != "waiting" {
 					t.Errorf("after the failed reload, the request is %q", status)
 				}
-				d.must(p.reload(t.Context(), d.load(bobsTokens+twoApprovers)))
+				must.Succeed(d, p.reload(t.Context(), d.load(bobsTokens+twoApprovers)))
 				if status := approveTwice("t-2"); status != "approved" {
 					t.Errorf("after a successful reload without the alias, the request is %q", status)
 				}
@@ -146,7 +147,7 @@ func TestWarningOfUnlistedApprovers(t *testing.T) { // [Q3]
 		d.withServer(configuration, func(p *process) {
 			check("at the start", p.warnings)
 			p.warnings = nil // as after SIGHUP
-			d.must(p.reload(t.Context(), d.load(configuration)))
+			must.Succeed(d, p.reload(t.Context(), d.load(configuration)))
 			check("after a reload", p.warnings)
 		})
 	}

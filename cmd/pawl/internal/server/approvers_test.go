@@ -14,6 +14,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 type claims = map[string]any
@@ -22,18 +23,18 @@ type claims = map[string]any
 func (d *deployment) identityProvider() func(claims) string {
 	d.Helper()
 	_, key, err := ed25519.GenerateKey(nil)
-	d.must(err)
+	must.Succeed(d, err)
 	private := jose.JSONWebKey{Key: key, KeyID: "1", Algorithm: string(jose.EdDSA)}
 	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{private.Public()}})
-	d.must(err)
+	must.Succeed(d, err)
 	d.write("keys.json", string(keys))
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
-	d.must(err)
+	must.Succeed(d, err)
 	return func(own claims) string {
 		all := claims{"iss": "login", "aud": "pawl", "exp": time.Now().Add(time.Hour).Unix()}
 		maps.Copy(all, own)
 		token, err := jwt.Signed(signer).Claims(all).Serialize()
-		d.must(err)
+		must.Succeed(d, err)
 		return token
 	}
 }
@@ -98,7 +99,7 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 		for _, after := range []string{
 			signedIn, strings.Replace(signedIn, "approve, ", "", 1) + "roles: {lead: [g-17]}", app,
 		} {
-			d.must(p.reload(t.Context(), d.load(after)))
+			must.Succeed(d, p.reload(t.Context(), d.load(after)))
 			if w := post(p, lead("u-1", "bob@a", true), "/v1/answers",
 				`{"seen": %q, "approve": true}`, seen); w.Code/100 != 4 {
 				t.Errorf("%s\nafter this reload, the yes gets %d", after, w.Code)
@@ -165,7 +166,7 @@ func TestSignIn_CentralTeam(t *testing.T) {
 		post(p, appsToken, "/v1/approvals", strings.Replace(askFor, "pay", "other", 1), "not hers", "a")
 		post(p, appsToken, "/v1/tasks", `{"caller": {"principal": "alice", "tenant": "a"}, %s`, key[1:])
 
-		d.must(p.reload(t.Context(), d.load(signedIn+
+		must.Succeed(d, p.reload(t.Context(), d.load(signedIn+
 			"people: {nina: {other_names: [nina@hq], tenant: hq, roles: [lead], answers_for: [a]}}")))
 		if r := approve(p, nina, "t-a"); len(r.Approved) != 1 {
 			t.Errorf("in a tenant that she answers for: %+v", r)
@@ -176,7 +177,7 @@ func TestSignIn_CentralTeam(t *testing.T) {
 			}
 		}
 		var task struct{ Operation struct{ ID string } }
-		d.must(json.Unmarshal(first.Body.Bytes(), &task))
+		must.Succeed(d, json.Unmarshal(first.Body.Bytes(), &task))
 		if again := post(p, nina, "/v1/tasks", key); again.Code != 409 ||
 			!strings.Contains(again.Body.String(), task.Operation.ID) {
 			t.Errorf("with the list, her key gets %d %s; it got %s", again.Code, again.Body, first.Body)

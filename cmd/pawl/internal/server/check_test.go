@@ -25,6 +25,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/secrettest"
 	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/service"
@@ -45,30 +46,23 @@ func (d *deployment) load(more string) config.Config {
 	d.write("pawl.yaml",
 		"store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n"+more)
 	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
-	d.must(err)
+	must.Succeed(d, err)
 	return c
-}
-
-func (d *deployment) must(err error) {
-	d.Helper()
-	if err != nil {
-		d.Fatal(err)
-	}
 }
 
 func (d *deployment) createStore() {
 	d.Helper()
 	s, err := sqlitestore.Open(d.Context(), filepath.Join(d.dir, "pawl.db"), &sqlitestore.Options{Realm: "shop"})
-	d.must(err)
-	d.must(s.Close())
+	must.Succeed(d, err)
+	must.Succeed(d, s.Close())
 }
 
 // withServer calls do with a server that doesn't listen.
 func (d *deployment) withServer(more string, do func(*process)) {
 	d.Helper()
 	p := &process{startConfig: d.load(more)}
-	d.must(p.applyConfig(d.Context(), p.startConfig))
-	d.must(withMemoryStore(func(s driver.Store) error {
+	must.Succeed(d, p.applyConfig(d.Context(), p.startConfig))
+	must.Succeed(d, withMemoryStore(func(s driver.Store) error {
 		return p.assemble(d.Context(), s, func() error { do(p); return nil })
 	}))
 }
@@ -89,12 +83,12 @@ const (
 func (d *deployment) writeCertificate(name string, from, until time.Duration) {
 	d.Helper()
 	public, key, err := ed25519.GenerateKey(nil)
-	d.must(err)
+	must.Succeed(d, err)
 	template := &x509.Certificate{NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(until)}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
-	d.must(err)
+	must.Succeed(d, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
-	d.must(err)
+	must.Succeed(d, err)
 	d.write(name, fmt.Sprintf("\ufeff%s%s",
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
@@ -131,7 +125,7 @@ func TestCheck_UsesTheRealStore(t *testing.T) {
 	d := deploy(t)
 	d.createStore()
 	_, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
-	d.must(err)
+	must.Succeed(d, err)
 	if _, err := Check(t.Context(), d.load("signing_keys: keys\ngrant_issuers: {shop: shop.json}")); !strings.Contains(
 		fmt.Sprint(err), "differs from the realm") {
 		t.Errorf("the error is %v", err)
@@ -167,7 +161,7 @@ func TestMonitoringTracksCertificateAndCredentialUse(t *testing.T) {
 			time.Sleep(61 * time.Second)
 			want(503, start+60, start)
 			d.writeCertificate("tls.pem", -day, time.Minute)
-			d.must(p.applyConfig(t.Context(), p.latestConfig))
+			must.Succeed(d, p.applyConfig(t.Context(), p.latestConfig))
 			want(200, start+121, start)
 		})
 	})
@@ -176,11 +170,11 @@ func TestMonitoringTracksCertificateAndCredentialUse(t *testing.T) {
 func TestSecretFilesWorkInEveryEncoding(t *testing.T) {
 	d, r := deploy(t), mathrand.New(mathrand.NewPCG(1, 2))
 	keys, err := jwtgrant.OpenKeys(filepath.Join(d.dir, "keys"))
-	d.must(err)
+	must.Succeed(d, err)
 	public, err := keys.PublicSet()
-	d.must(err)
+	must.Succeed(d, err)
 	private, err := os.ReadFile(filepath.Join(d.dir, "keys"))
-	d.must(err)
+	must.Succeed(d, err)
 	const places = "secret_file: carol.token, operation_id: id, kind: k, status: s, succeeded: [ok]}\n"
 	for range 16 {
 		saved := string(secrettest.Save(r, carolsToken))

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 const proxysSecret = "ffeeddccbbaa99887766554433221100ffeeddccbbaa99887766554433221100"
@@ -30,7 +32,7 @@ func TestConsole_ProxyTenants(t *testing.T) {
 		"tenants: [acme, globex]":                        "[acme globex] <nil>",
 	} {
 		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", limits)), nil, func(...string) {})
-		d.must(err)
+		must.Succeed(d, err)
 		c, err := p.authenticateByProxy(asBob("acme"))
 		if got := fmt.Sprint(c.Limits.Tenants, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", limits, got, want)
@@ -42,11 +44,11 @@ func TestConsole_ProxyNamesAllGroups(t *testing.T) {
 	d := deploy(t)
 	p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "tenant_header: Tenant, groups_header: Groups")),
 		nil, func(...string) {})
-	d.must(err)
+	must.Succeed(d, err)
 	h := asBob("acme")
 	h.Set("Groups", "sales, bob,")
 	c, err := p.authenticateByProxy(h)
-	d.must(err)
+	must.Succeed(d, err)
 	if got, want := fmt.Sprint(c.Groups, c.Caller.Scopes, c.OwnTenant), "[sales bob] [bob] true"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -69,7 +71,7 @@ func TestConsole_ProxyGroups(t *testing.T) {
 	} {
 		p, err := loadConsoleAuth(d.load(d.withProxy("/console/", "groups_header: Groups, "+c.keys)),
 			nil, func(...string) {})
-		d.must(err)
+		must.Succeed(d, err)
 		h := asBob("")
 		h["Groups"] = c.headers
 		who, err := p.authenticateByProxy(h)

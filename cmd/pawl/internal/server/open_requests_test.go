@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
@@ -39,11 +40,11 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		"the requester can sign in":  {rule: own, after: signsIn + own},
 		"the requester has left":     {rule: own, after: bob + own, want: stranded},
 	} {
-		d.must(withMemoryStore(func(store driver.Store) error {
+		must.Succeed(d, withMemoryStore(func(store driver.Store) error {
 			start := func(lines string, do func(*process)) {
 				p := &process{startConfig: d.load(app + lines)}
-				d.must(p.applyConfig(t.Context(), p.startConfig))
-				d.must(p.assemble(t.Context(), store, func() error { do(p); return nil }))
+				must.Succeed(d, p.applyConfig(t.Context(), p.startConfig))
+				must.Succeed(d, p.assemble(t.Context(), store, func() error { do(p); return nil }))
 			}
 			start(bob+dana+c.rule, func(p *process) {
 				post(p, appsToken, "/v1/approvals", askFor, "t-1", "")
@@ -51,7 +52,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 			})
 			id := rules.GrantOperationID(store.Identity(), "", "t-1")
 			before, err := store.Find(t.Context(), id)
-			d.must(err)
+			must.Succeed(d, err)
 			start(c.after, func(p *process) {
 				if got := requestWarnings(p); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 					t.Errorf("%s: got the warnings %q, want %q", name, got, c.want)
@@ -69,7 +70,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		for n := range maxRequestWarnings + 2 {
 			post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", n), "")
 		}
-		d.must(p.reload(t.Context(), d.load(app+d.token("eve", "rights: [approve], principal: eve")+oneLead)))
+		must.Succeed(d, p.reload(t.Context(), d.load(app+d.token("eve", "rights: [approve], principal: eve")+oneLead)))
 		all := strings.Join(p.warnings, "\n")
 		if strings.Count(all, "pawl revoke") != maxRequestWarnings || !strings.Contains(all, "2 more pending") {
 			t.Errorf("after a reload, the warnings are:\n%s", all)

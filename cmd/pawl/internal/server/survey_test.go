@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // token returns a credential's lines, with a token that is its name.
@@ -65,7 +67,7 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 			var answerers []string
 			for _, a := range rule.Answerers {
 				text, err := json.Marshal(a)
-				d.must(err)
+				must.Succeed(d, err)
 				answerers = append(answerers,
 					strings.NewReplacer(`"`, "", "{", "", "}", "", ",", " ").Replace(string(text)))
 			}
@@ -184,12 +186,12 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
 			{"[approve]", "[approve], kinds: [pay]"},
 		} {
 			next := strings.Replace(base, change[0], change[1], 1)
-			d.must(p.reload(t.Context(), d.load(next)))
+			must.Succeed(d, p.reload(t.Context(), d.load(next)))
 			if got := scrape(p); got == first || got != of(next) {
 				t.Errorf("after a reload with %q, the fingerprint is %s; a new server has %s", change[1], got, of(next))
 			}
 		}
-		d.must(p.reload(t.Context(), d.load(strings.Replace(base, "5 USD", "6 USD", 1))))
+		must.Succeed(d, p.reload(t.Context(), d.load(strings.Replace(base, "5 USD", "6 USD", 1))))
 		if scrape(p) != first {
 			t.Error("the fingerprint has a rule that applies only after a restart")
 		}
