@@ -1,8 +1,12 @@
 # `make` lists the targets.
 
-# Tools are pinned in tools/go.mod and tools/api/go.mod. Go builds and caches them. The tests leave vet to make check.
+# Tools are pinned in the go.mod files under tools. Go builds and caches them. The tests leave vet to make check.
 TOOL := go tool -modfile=tools/go.mod
 GOTESTSUM := $(TOOL) gotestsum --format pkgname
+# Git rejects a clone that belongs to another user.
+TRUST_CLONE := GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*'
+LINT := go tool -modfile=tools/lint/go.mod golangci-lint
+NEW_CODE_LINTERS := errcheck,errorlint,ineffassign,misspell,unconvert
 TEST_FLAGS := -count=1 -timeout 25m -vet=off
 TEST := $(GOTESTSUM) -- $(TEST_FLAGS)
 
@@ -55,11 +59,12 @@ test-rest: setup check platforms demo race race-selection remaining simulation g
 setup: ## install any missing servers and tools that the tests need
 	test/setup
 
-check: ## format, vet (also bench/), staticcheck, the rules of internal/testkit/archtest, and OpenAPI validation
+check: ## format, vet (also bench/), golangci-lint, the rules of internal/testkit/archtest, and OpenAPI validation
 	$(TOOL) gofumpt -d .
 	go vet ./...
 	go vet -C bench . ./testdata/rates ./testdata/shop
-	$(TOOL) staticcheck ./...
+	$(LINT) run
+	$(TRUST_CLONE) $(LINT) run --enable-only $(NEW_CODE_LINTERS) --new-from-rev 3f24a89c
 	go test ./internal/testkit/archtest
 	go tool -modfile=tools/api/go.mod oasdiff validate --fail-on INFO --allow-external-refs=false service/openapi.yaml
 
@@ -71,7 +76,7 @@ packages: ## build the wheels and npm tarballs of the clients and the command in
 	go run ./sdk/pack -tag '$(TAG)' $(patsubst all,$(PLATFORMS) darwin/amd64,$(FOR))
 
 snapshot: ## build the release artifacts in bin and dist
-	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0='*' CGO_ENABLED=0 \
+	$(TRUST_CLONE) CGO_ENABLED=0 \
 		go run github.com/goreleaser/goreleaser/v2@v2.17.0 release --snapshot --clean
 
 vulnerabilities: ## look for known vulnerabilities in the code that Pawl calls; needs the network, and CI doesn't run it
@@ -167,7 +172,7 @@ routers: ## the HTTP middleware under chi, gin, and echo, and along with other i
 	go test -C test/routers -count=1 -vet=all -tags nomsgpack .
 
 libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
-	staticcheck=$$($(TOOL) -n staticcheck) && cd test/libraries && $$staticcheck ./...
+	lint=$$(go tool -modfile=tools/lint/go.mod -n golangci-lint) && cd test/libraries && $$lint run
 	go test -C test/libraries -count=1 -vet=all .
 
 torture-sql torture-mongodb: export PAWL_TORTURE ?= 3m

@@ -41,7 +41,7 @@ func TestOtherDetailsNeverReopenAnExpiredRequest(t *testing.T) { // [Q1]
 	w.pass(30 * 24 * time.Hour)
 	_, err = w.ask("ticket-1", usd("5.00"))
 	w.class("an auto-approved amount", err, pawl.ErrKeyReused)
-	if status := w.list(alice)["ticket-1"].Status; string(status) != rules.RequestExpired {
+	if status := w.list(alice)["ticket-1"].Status; status != rules.RequestExpired {
 		t.Errorf("the request is %s, want expired", status)
 	}
 }

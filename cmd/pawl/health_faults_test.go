@@ -250,5 +250,6 @@ func (m *monitored) fillDisk(dir string) fault {
 		for m.admit(m.Context()) == nil {
 		}
 	}
-	return fault{name: "full disk", cause: "disk is full", inject: inject, repair: func() { must.Succeed(m, os.Remove(filler)) }}
+	repair := func() { must.Succeed(m, os.Remove(filler)) }
+	return fault{name: "full disk", cause: "disk is full", inject: inject, repair: repair}
 }

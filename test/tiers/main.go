@@ -50,7 +50,7 @@ func run(args []string) error {
 func runRemaining(all results, binary string, args []string) error {
 	pkg, err := exec.Command("go", "list", "-find", ".").Output()
 	if err != nil {
-		return fmt.Errorf("cannot determine the package: %v", err)
+		return fmt.Errorf("cannot determine the package: %w", err)
 	}
 	skip := "-test.skip=" + all.passedPattern(strings.TrimSpace(string(pkg)))
 	test := exec.Command(binary, append([]string{skip}, args...)...)

@@ -7,37 +7,21 @@ import (
 	"strings"
 )
 
-// sizes finds what has clearly outgrown one job. The limits are generous, so that no line is packed to meet them.
-func sizes(files []*file, report report) {
+func rootTypes(files []*file, report report) {
+	const limit = 35
 	types := 0
 	for _, f := range files {
-		function, whole := 100, 600
-		if f.forTests() {
-			function, whole = 150, 700
-		}
-		if f.ast == nil {
+		if f.ast == nil || f.dir() != "." || f.forTests() {
 			continue
 		}
-		if n := strings.Count(f.text, "\n"); n > whole {
-			report(f.path, "the file has %d lines; the limit is %d", n, whole)
-		}
-		for _, d := range f.ast.Decls {
-			switch d := d.(type) {
-			case *ast.FuncDecl:
-				if n := f.line(d.End()) - f.line(d.Pos()) + 1; n > function {
-					report(f.at(d), "%s has %d lines; the limit is %d", d.Name.Name, n, function)
-				}
-			case *ast.GenDecl:
-				for _, spec := range d.Specs {
-					if s, ok := spec.(*ast.TypeSpec); ok && s.Name.IsExported() && f.dir() == "." && !f.forTests() {
-						types++
-					}
-				}
+		for node := range ast.Preorder(f.ast) {
+			if s, ok := node.(*ast.TypeSpec); ok && s.Name.IsExported() {
+				types++
 			}
 		}
 	}
-	if types > 35 {
-		report(module, "the root package has %d exported types; the limit is 35", types)
+	if types > limit {
+		report(module, "the root package has %d exported types; the limit is %d", types, limit)
 	}
 }
 

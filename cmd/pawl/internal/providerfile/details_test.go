@@ -55,7 +55,8 @@ func TestOptionalDetails(t *testing.T) {
 	} {
 		op := withDetails(details)
 		r := must.Value(p.newRenderer(op, fakeSecret).buildRequest(p.file.Request))
-		if got := r.URL.RequestURI() + " " + r.Header.Get("Cc") + " " + string(must.Value(io.ReadAll(r.Body))); got != want {
+		got := r.URL.RequestURI() + " " + r.Header.Get("Cc") + " " + string(must.Value(io.ReadAll(r.Body)))
+		if got != want {
 			t.Errorf("%s is sent as %s, want %s", details, got, want)
 		}
 		record := recordReader{record: []byte(`{"v": "x", "copy": "b", "name": "n"}`), paths: p.file.Record.Details}

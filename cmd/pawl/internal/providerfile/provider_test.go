@@ -79,7 +79,8 @@ func respond(status int, body string) http.HandlerFunc {
 }
 
 func callWith(v any) core.Call {
-	return core.Call{Operation: driver.Operation{Intent: must.Value(rules.NewIntent("k", encode(map[string]any{"v": v})))}}
+	intent := must.Value(rules.NewIntent("k", encode(map[string]any{"v": v})))
+	return core.Call{Operation: driver.Operation{Intent: intent}}
 }
 
 // A provider that keeps connections alive reads the second request, and then drops the connection [E1].
