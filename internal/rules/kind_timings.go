@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/pawl-go/pawl/internal/audience"
@@ -33,10 +34,6 @@ func CheckKindTimings(store timings.Timings, kind timings.Kind, names KindSettin
 	if err == nil {
 		return nil
 	}
-	withoutProvider := timings.Kind{CallTimeout: kind.CallTimeout}
-	if store.For(withoutProvider).Validate() != nil { // no change of the provider's durations can help
-		kind = withoutProvider
-	}
 	if kind.CallTimeout == 0 {
 		kind.CallTimeout = store.CallTimeout
 	}
@@ -45,6 +42,9 @@ func CheckKindTimings(store timings.Timings, kind timings.Kind, names KindSettin
 		{Name: names.CallTimeout, Value: &kind.CallTimeout},
 		{Name: names.ClockDifference, Value: &kind.Provider.ClockDifference},
 	}, func() bool { return store.For(kind).Validate() == nil })
+	if advice == "" && kind.Provider.Complete() { // several settings are wrong, so start with the timeout
+		return cmp.Or(CheckKindTimings(store, timings.Kind{CallTimeout: kind.CallTimeout}, names), err)
+	}
 	if advice == "" {
 		return err
 	}

@@ -374,8 +374,8 @@ func TestCase_CD17_TimingsThatDontFit(t *testing.T) {
 		})
 		_, err := pawl.New(w.Context(), w.store, nil, short)
 		w.fails("New", err, pawl.ErrMisconfigured)
-		if !strings.Contains(err.Error(), "CallTimeout") || !strings.Contains(err.Error(), "CallWindow") {
-			w.Errorf("%q doesn't name both rules", err)
+		if !strings.Contains(err.Error(), "CallTimeout must be at most 58s") {
+			w.Errorf("%q doesn't give the longest timeout", err)
 		}
 	})
 }
