@@ -25,7 +25,7 @@
 // operation for the duration of a lease. If the lease expires without a final outcome, a gate takes over. It looks up
 // the outcome at the provider (see [Finder]), calls again if that is safe, or escalates to an operator.
 //
-// For a glossary, see docs/concepts.md in Pawl's repository.
+// For a glossary, see docs/glossary.md in Pawl's repository.
 package pawl
 
 import "github.com/pawl-go/pawl/driver"

@@ -19,7 +19,7 @@ import (
 
 const (
 	monitoring = "../deploy/monitoring/"
-	guides     = "../docs/guides/"
+	manual     = "../docs/"
 )
 
 // exported returns the names of all metrics.
@@ -75,9 +75,9 @@ func TestMetricsOfFiles(t *testing.T) {
 // Each alert has a test, a line in the guide, and a link to what to do.
 func TestAlertsAreExplained(t *testing.T) {
 	rules, tests, guide := read(t, monitoring+"alerts.yaml"),
-		read(t, monitoring+"alerts_test.yaml"), read(t, guides+"monitor.md")
+		read(t, monitoring+"alerts_test.yaml"), read(t, manual+"operating/monitor.md")
 	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1)
-	links := regexp.MustCompile(`runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/([\w.-]+)#?(.*)`).
+	links := regexp.MustCompile(`runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/([\w./-]+)#?(.*)`).
 		FindAllStringSubmatch(rules, -1)
 	if len(alerts) == 0 || len(alerts) != len(links) {
 		t.Errorf("there are %d alerts, and %d links to guides", len(alerts), len(links))
@@ -91,7 +91,7 @@ func TestAlertsAreExplained(t *testing.T) {
 		}
 	}
 	for _, link := range links {
-		headings := regexp.MustCompile(`(?m)^#+ (.*)$`).ReplaceAllStringFunc(read(t, guides+link[1]),
+		headings := regexp.MustCompile(`(?m)^#+ (.*)$`).ReplaceAllStringFunc(read(t, manual+link[1]),
 			func(heading string) string {
 				return "#" + strings.ReplaceAll(strings.ToLower(strings.TrimLeft(heading, "# ")), " ", "-")
 			})
@@ -105,7 +105,7 @@ func TestAlertsAreExplained(t *testing.T) {
 
 func TestGuideConfiguresPrometheus(t *testing.T) {
 	folder := t.TempDir()
-	configuration := regexp.MustCompile("(?s) *rule_files:[^`]*").FindString(read(t, guides+"monitor.md"))
+	configuration := regexp.MustCompile("(?s) *rule_files:[^`]*").FindString(read(t, manual+"operating/monitor.md"))
 	if configuration == "" {
 		t.Fatal("the guide has no configuration for Prometheus")
 	}

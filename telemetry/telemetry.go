@@ -6,7 +6,7 @@
 //	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: t.OnEvent}, handlers...)
 //	http.Handle("GET /metrics", t)
 //
-// For the metrics, a dashboard, and alert rules, see docs/guides/monitor.md in Pawl's repository.
+// For the metrics, a dashboard, and alert rules, see docs/operating/monitor.md in Pawl's repository.
 package telemetry
 
 import (

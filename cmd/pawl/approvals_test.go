@@ -200,7 +200,7 @@ func TestApprovals_Guide(t *testing.T) {
 
 // TestPackagesConfiguration checks the configuration that the page of the packages recommends.
 func TestPackagesConfiguration(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/packages.md")
+	page, err := os.ReadFile("../../docs/reference/clients.md")
 	if err != nil {
 		t.Fatal(err)
 	}

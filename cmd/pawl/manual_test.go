@@ -170,8 +170,8 @@ func TestManual_Sessions(t *testing.T) {
 	const grant = "pawl migrate; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
 	for page, before := range map[string]string{
 		"reference/audit.md":         grant + "; pawl retain-keys http.request 24h",
-		"guides/notices.md":          "pawl migrate",
-		"guides/people.md":           "pawl migrate",
+		"guides/notifications.md":    "pawl migrate",
+		"guides/approvers.md":        "pawl migrate",
 		"reference/signed-grants.md": "pawl keys create grants.keys",
 		"reference/sqlite.md":        "true",
 		"reference/timings.md":       "pawl migrate",

@@ -48,7 +48,7 @@ func TestPageOfDurations(t *testing.T) {
 				pagetest.Row(fmt.Sprintf("`pawl %s --%s`", command.Path(), flag.Name), initial, flag.Help))
 		}
 	}
-	pagetest.Check(t, "../../docs/reference/durations.md", "flags", lines)
+	pagetest.Check(t, "../../docs/reference/timings.md", "flags", lines)
 }
 
 // Help shows a flag's default as --flag=VALUE, so a placeholder that looks like a value would pass for the default.

@@ -109,13 +109,13 @@ func TestReferencePageMatchesHelp(t *testing.T) {
 func TestScriptsCoverGuideCommands(t *testing.T) {
 	id := regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
 	for guide, name := range map[string]string{
-		"../quickstarts/shell":      "shell",
-		"../reference/command-line": "shell",
-		"resolve-operations":        "resolve",
+		"quickstarts/shell":            "shell",
+		"reference/command-line":       "shell",
+		"operating/resolve-operations": "resolve",
 	} {
 		script := read(t, "testdata/script/"+name+".txtar")
 		for _, block := range regexp.MustCompile("(?s)```(.*?)```").
-			FindAllStringSubmatch(read(t, "../../docs/guides/"+guide+".md"), -1) {
+			FindAllStringSubmatch(read(t, "../../docs/"+guide+".md"), -1) {
 			_, code, _ := strings.Cut(block[1], "\n")
 			prompt := strings.HasPrefix(strings.TrimSpace(code), "$ ")
 			for line := range strings.Lines(code) {

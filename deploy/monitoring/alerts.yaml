@@ -10,28 +10,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Operations in store {{ $labels.realm }} require manual reconciliation ({{ $value }}): check with the provider, and record the outcome."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/resolve-operations.md
 
       - alert: PawlOperationWaitsTooLong
         expr: max by (realm) (pawl_operations_waiting_oldest_seconds) > 86400
         labels: {severity: critical}
         annotations:
           summary: "An operation in store {{ $labels.realm }} still requires manual reconciliation, {{ $value | humanizeDuration }} after it was started."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/resolve-operations.md
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/resolve-operations.md
 
       - alert: PawlDuplicateSuspected
         expr: sum by (kind) (increase(pawl_suspected_duplicates_total[1h])) > 0
         labels: {severity: critical}
         annotations:
           summary: "An action of kind {{ $labels.kind }} may have happened twice: compare the provider's records with the operation's history."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#an-action-may-have-happened-twice
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#an-action-may-have-happened-twice
 
       - alert: PawlProviderRejectsCredentials
         expr: sum by (kind) (increase(pawl_provider_credentials_rejected_total[10m])) > 0
         labels: {severity: critical}
         annotations:
           summary: "The provider for kind {{ $labels.kind }} rejects Pawl's credentials, so no action runs: replace the secret for its provider file."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationStalled
         expr: max by (realm) (pawl_operations_stalled) > 0
@@ -39,7 +39,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No instance is recovering operations in store {{ $labels.realm }} ({{ $value }}): start an instance or worker that handles their kind."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationOpenTooLong
         # Versions before 0.4 export only the second metric, which includes pending operations.
@@ -48,7 +48,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An operation in store {{ $labels.realm }} has no outcome, {{ $value | humanizeDuration }} after it was started: check its provider."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlOperationPendingTooLong
         expr: max by (realm) (pawl_operations_pending_oldest_seconds) > 14 * 86400
@@ -56,14 +56,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An operation in store {{ $labels.realm }} is still pending at its provider after {{ $value | humanizeDuration }}."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsWait
         expr: max by (realm) (pawl_approvals_waiting_oldest_seconds) > 4 * 3600
         labels: {severity: info}
         annotations:
           summary: "A request in store {{ $labels.realm }} has awaited a decision for {{ $value | humanizeDuration }}: remind its approvers."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsExpireSoon
         expr: max by (realm) (pawl_approvals_expiring) > 0
@@ -71,14 +71,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests in store {{ $labels.realm }} expire within an hour ({{ $value }}): remind their approvers."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsExpired
         expr: max by (realm) (pawl_approvals_expired_last_hour) > 0
         labels: {severity: warning}
         annotations:
           summary: "Requests in store {{ $labels.realm }} expired in the last hour ({{ $value }}), and their actions didn't run: investigate the cause."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlNoticesUndelivered
         expr: max by (realm) (pawl_notices_undelivered) > 0
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The receiver doesn't accept notifications from store {{ $labels.realm }} ({{ $value }}): run pawl notices to see the cause."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/notices.md#if-no-notice-arrives
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/notifications.md#if-no-notice-arrives
 
       - alert: PawlStoreUnreachable
         expr: pawl_store_up == 0
@@ -94,7 +94,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't use the store {{ $labels.realm }}, and starts no operations: check its log for the cause."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlNoMetrics
         expr: absent(pawl_store_up)
@@ -102,7 +102,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No instance of Pawl reports metrics: check that one is running, and that Prometheus reaches it."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlStoreUnsafe
         expr: max by (realm) (pawl_store_problems) > 0
@@ -110,7 +110,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A setting in store {{ $labels.realm }} breaks a guarantee: run pawl check to see what to change."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRequestsNotConfirmed
         expr: sum by (job) (rate(pawl_requests_total{result="unavailable"}[5m])) / sum by (job) (rate(pawl_requests_total[5m])) > 0.05
@@ -118,7 +118,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The store doesn't confirm {{ $value | humanizePercentage }} of the requests to {{ $labels.job }}: check whether it is overloaded."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlCallsFail
         expr: >-
@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the provider calls of kind {{ $labels.kind }} fail: check the provider, and the log."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlConnectionsExhausted
         expr: rate(pawl_store_connection_wait_seconds_total[5m]) > 1
@@ -136,7 +136,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Queries from {{ $labels.instance }} are waiting for a store connection: increase pool_max_conns."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlPurgeLags
         expr: max by (realm) (pawl_purge_lag_seconds) > 86400
@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Old operations in store {{ $labels.realm }} aren't being purged: run pawl purge to see the cause."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlReloadFailed
         expr: pawl_config_reload_failed == 1
@@ -152,7 +152,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} hasn't applied all of its configuration. Its log shows an error, or keys that need a restart."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
       - alert: PawlRulesDiffer
         expr: count by (realm) (count by (realm, fingerprint) (pawl_rules_info)) > 1
@@ -160,7 +160,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The servers for store {{ $labels.realm }} have {{ $value }} different sets of rules or approvers: deploy the same configuration."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#servers-have-different-rules
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#servers-have-different-rules
 
       - alert: PawlCertificateExpires
         expr: pawl_certificate_expiry_timestamp_seconds - time() < 7 * 86400
@@ -168,4 +168,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within a week, or has expired: renew it."
-          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/guides/monitor.md#what-to-do-about-an-alert
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert

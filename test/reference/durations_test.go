@@ -22,7 +22,7 @@ import (
 
 const (
 	root          = "../../"
-	durationsPage = root + "docs/reference/durations.md"
+	durationsPage = root + "docs/reference/timings.md"
 )
 
 // declaredType is an exported type of one of Pawl's packages.

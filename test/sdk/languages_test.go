@@ -107,7 +107,7 @@ func (r *rig) testTypes(t *testing.T) {
 
 // testManual runs the programs of the reference page. Python performs the action, and TypeScript gets its result.
 func (r *rig) testManual(t *testing.T) {
-	page := read(t, "../../docs/reference/packages.md")
+	page := read(t, "../../docs/reference/clients.md")
 	code := func(language string) string {
 		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(page)[1]
 	}

@@ -27,7 +27,7 @@ not_in_nav: |
 nav:
   - README.md
   - Contents: docs/README.md
-  - Overview: [docs/concepts.md, docs/guarantees.md, docs/why-not.md, docs/requirements.md]
+  - Overview: [docs/concepts.md, docs/guarantees.md, docs/alternatives.md, docs/requirements.md]
   - Quickstarts:
       - Go: docs/quickstarts/go.md
       - Python: docs/quickstarts/python.md
@@ -37,8 +37,8 @@ nav:
   - Guides:
       - docs/guides/approvals.md
       - docs/guides/console.md
-      - docs/guides/people.md
-      - docs/guides/notices.md
+      - docs/guides/approvers.md
+      - docs/guides/notifications.md
       - docs/guides/write-a-handler.md
       - docs/guides/test-a-handler.md
       - docs/guides/same-transaction.md
@@ -52,8 +52,8 @@ nav:
       - docs/operating/configure.md
       - docs/operating/deploy.md
       - docs/operating/cluster.md
-      - docs/guides/monitor.md
-      - docs/guides/resolve-operations.md
+      - docs/operating/monitor.md
+      - docs/operating/resolve-operations.md
       - docs/operating/backup-and-restore.md
       - docs/operating/move-to-postgres.md
       - docs/operating/upgrade.md
@@ -62,12 +62,12 @@ nav:
       - docs/reference/configuration.md
       - docs/reference/errors.md
       - docs/reference/http.md
-      - docs/reference/packages.md
+      - docs/reference/clients.md
       - docs/reference/mcp-proxy.md
       - docs/reference/middleware.md
       - docs/reference/requests.md
       - docs/reference/console.md
-      - docs/reference/notices.md
+      - docs/reference/notifications.md
       - docs/reference/audit.md
       - docs/reference/handlers.md
       - docs/reference/provider-file.md
@@ -77,9 +77,9 @@ nav:
       - docs/reference/identity-providers.md
       - docs/reference/metrics.md
       - docs/reference/timings.md
-      - docs/reference/durations.md
+      - docs/reference/timings.md
       - docs/performance.md
-      - Stores: [docs/reference/memory.md, docs/reference/sqlite.md, docs/reference/postgres.md, docs/reference/mongodb.md]
+      - Stores: [docs/operating/deploy.md, docs/reference/sqlite.md, docs/reference/postgres.md, docs/reference/mongodb.md]
   - Internals:
       - docs/internals/README.md
       - docs/internals/contract.md

@@ -18,10 +18,7 @@ var (
 
 // manual finds links that lead nowhere, and pages of the manual that no other page links to.
 func manual(files []*file, report report) {
-	exists, linked := map[string]bool{}, map[string]bool{
-		"docs/README.md":                  true,
-		"docs/reference/write-a-store.md": true, // only for the URL that version 0.3 ships
-	}
+	exists, linked := map[string]bool{}, map[string]bool{"docs/README.md": true}
 	for _, f := range files {
 		exists[f.path], exists[f.dir()] = true, true
 		for _, h := range heading.FindAllStringSubmatch(f.text, -1) {
@@ -47,7 +44,8 @@ func manual(files []*file, report report) {
 		}
 	}
 	for _, f := range pages {
-		if strings.HasPrefix(f.path, "docs/") && !linked[f.path] {
+		isRedirect := strings.Contains(f.text, "This page has moved") // it serves a URL that a release emits
+		if strings.HasPrefix(f.path, "docs/") && !linked[f.path] && !isRedirect {
 			report(f.path, "no other page links to it")
 		}
 	}

@@ -76,7 +76,7 @@ func TestSalvageKeepsOnlyRemainingAccess(t *testing.T) {
 }
 
 func TestPeopleGuideExampleLoads(t *testing.T) {
-	guide, err := os.ReadFile("../../../../docs/guides/people.md")
+	guide, err := os.ReadFile("../../../../docs/guides/approvers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,7 +155,7 @@ func TestPageOfDurations(t *testing.T) {
 			}
 		}
 	}
-	pagetest.Check(t, reference+"durations.md", "configuration", lines)
+	pagetest.Check(t, reference+"timings.md", "configuration", lines)
 }
 
 // TestPageOfIdentityProviders loads each example as the configuration of a server.
