@@ -83,7 +83,7 @@ func alternate(name string, base, subject slice) string {
 				results[i].Rates = append(results[i].Rates, []slice{base, subject}[i](callers))
 			}
 		}
-		line += fmt.Sprintf(" %s<br>%.0f/s |", compared(results[:], 1), bench.Quantile(results[1].Rates, 0.5))
+		line += fmt.Sprintf(" %s |", compared(results[:], 1))
 	}
 	progress("%s", line)
 	return line

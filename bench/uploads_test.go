@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,40 +17,15 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// inMemory is the last commit whose middleware held each body in memory.
-const inMemory releasedtest.Release = "24b43288882d784d501a17b3234e267ef8fe2445"
-
-// BenchmarkUploads measures the memory that large bodies take, and what small requests pay for that. It needs Linux.
+// BenchmarkUploads measures the memory that large bodies take. It needs Linux.
 func BenchmarkUploads(b *testing.B) {
 	program := absolute(b, "testdata", "shop", "main.go")
-	before := releasedtest.BuildProgram(b, releasedtest.Source(b, inMemory), program, "shop")
-	now := releasedtest.BuildProgram(b, releasedtest.Root(b), program, "shop")
-
-	var ratios []float64
-	for range 15 { // in turns, so that both meet the same noise
-		first := smallRequests(b, before)
-		both := smallRequests(b, now) + smallRequests(b, now)
-		ratios = append(ratios, both.Seconds()/(first+smallRequests(b, before)).Seconds())
-	}
-	slices.Sort(ratios)
-	memoryBefore, timeBefore := uploads(b, before)
-	memory, timeNow := uploads(b, now)
+	memory, elapsed := uploads(b, releasedtest.BuildProgram(b, releasedtest.Root(b), program, "shop"))
 	write(b, "uploads",
-		"| middleware | memory for eight uploads | their time | CPU time of a small request |",
-		"|---|--:|--:|--:|",
-		fmt.Sprintf("| with bodies in memory | %.0f MB | %.1f s | 1 |", memoryBefore, timeBefore.Seconds()),
-		fmt.Sprintf("| with temporary files | %.0f MB | %.1f s | %.2f (%.2f–%.2f) |",
-			memory, timeNow.Seconds(), ratios[len(ratios)/2], ratios[0], ratios[len(ratios)-1]))
+		fmt.Sprintf("The uploads took %.1f s, with at most %.0f MB of memory.", elapsed.Seconds(), memory))
 	if memory > 100 {
 		b.Errorf("the uploads needed %.0f MB; the limit is 100", memory)
 	}
-}
-
-// smallRequests returns the CPU time of 10,000 requests.
-func smallRequests(b *testing.B, shop string) time.Duration {
-	c := exec.CommandContext(b.Context(), shop, "10000")
-	succeed(b, c)
-	return c.ProcessState.UserTime() + c.ProcessState.SystemTime()
 }
 
 // uploads sends eight bodies of 50 MB at the same time, and returns the peak of the server's resident memory.
