@@ -116,6 +116,8 @@ func (f amountFormat) decimalsOf(currency string) (decimals int, known bool) {
 	if f.minor && slices.Contains([]string{"CLP", "COP", "CVE", "HUF", "IDR", "ISK", "MGA", "UGX"}, currency) {
 		return 0, false
 	}
+	// golang.org/x/text/currency is no substitute: it has CLDR's display digits, which differ from the minor unit for
+	// the Serbian dinar, and it lacks newer currencies.
 	code, known := iso4217.Lookup(currency)
 	return int(code.DecimalPlaces), known
 }

@@ -50,7 +50,7 @@ type Options struct {
 	// a transaction.
 	KeyOptional bool
 	// Hooks replace parts of the middleware with your functions. Nil selects the defaults.
-	Hooks *Hooks
+	Hooks *Hooks // a pointer, so that Options stays comparable
 }
 
 // Hooks customize how the middleware compares requests and writes errors. A nil function selects the default.

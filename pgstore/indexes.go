@@ -38,7 +38,8 @@ type index struct{ name, table, keys, condition string }
 // serve only that purpose.
 //
 // The action indexes find duplicates by a hash of the tenant, kind, and details. The statements also compare the
-// values, so a collision can't cause a false match.
+// values, so a collision can't cause a false match. The index of requests and its search depend on the field order
+// in a request's JSON, which storetest checks.
 func optionalIndexes() []index {
 	const (
 		details = `split_part(split_part(record, ',"Details":', 2), '},"Why":', 1)` // as in @quoted

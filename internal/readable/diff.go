@@ -65,6 +65,7 @@ func diffLines(oldText, newText string) (lines []DiffLine) {
 		newText += "\n"
 	}
 	const headerLines = 3
+	// The requester controls both texts, so the algorithm must be fast for any input. This one takes O(n log n) time.
 	unified := string(diff.Diff("old", []byte(oldText), "new", []byte(newText)))
 	for _, line := range strings.Split(strings.TrimSuffix(unified, "\n"), "\n")[headerLines:] {
 		switch line[0] {
