@@ -19,7 +19,7 @@ import (
 // unless the capability's rule is enabled. A rule is any data in the store that forbids admissions, such as
 // "this kind requires approval." Enabling one raises the store's schema version (meta.version), which locks out
 // the instances that would ignore it. See
-// docs/internals/decisions/0013-add-new-tables-instead-of-changing-released-ones.md.
+// docs/internals/decisions/19-schema-changes.md.
 type capability struct {
 	name        string
 	tables      []string

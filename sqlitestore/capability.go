@@ -18,7 +18,7 @@ import (
 // Some capabilities have a rule: data that forbids admissions, such as the kinds that require approval. An
 // instance that ignored a rule would allow too much. Enabling a rule therefore raises the store's schema version,
 // which locks out older versions of Pawl and makes the capability's tables required. See
-// docs/internals/decisions/0013-add-new-tables-instead-of-changing-released-ones.md.
+// docs/internals/decisions/19-schema-changes.md.
 type capability struct {
 	name        string
 	tables      []string

@@ -99,7 +99,7 @@ func TestConcurrentDuplicatesCommitOnce(t *testing.T) {
 	}
 }
 
-// TestOnlyPawlCommits checks decision 0014 for a *sql.Tx.
+// TestOnlyPawlCommits checks decision 21 for a *sql.Tx.
 func TestOnlyPawlCommits(t *testing.T) {
 	directAndPooled(t, func(w *world) {
 		ignoring := func(do write) write {
