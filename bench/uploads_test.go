@@ -30,7 +30,7 @@ func BenchmarkUploads(b *testing.B) {
 
 // uploads sends eight bodies of 50 MB at the same time, and returns the peak of the server's resident memory.
 func uploads(b *testing.B, shop string) (megabytes float64, elapsed time.Duration) {
-	server := exec.CommandContext(b.Context(), shop, "serve")
+	server := exec.CommandContext(b.Context(), shop)
 	server.Stderr = os.Stderr
 	input, err := server.StdinPipe()
 	must.Succeed(b, err)

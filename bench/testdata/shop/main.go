@@ -1,8 +1,5 @@
-// Command shop runs the idempotency middleware on an in-memory store. The benchmarks build it with two versions of
-// Pawl.
-//
-//	shop serve   prints its URL, and accepts uploads until stdin is closed
-//	shop N       sends N small requests with unique keys, without a network
+// Command shop runs the idempotency middleware on an in-memory store. It prints its URL, and accepts uploads until
+// stdin is closed.
 package main
 
 import (
@@ -13,8 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"strconv"
-	"strings"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/idempotency"
@@ -29,27 +24,11 @@ func main() {
 	defer gate.Close()
 	caller := func(*http.Request) pawl.Caller { return pawl.Caller{Principal: "alice"} }
 	handler := idempotency.New(gate, caller, &idempotency.Options{MaxBody: 64 << 20})(http.HandlerFunc(serveBodySize))
-	if os.Args[1] == "serve" {
-		server := httptest.NewServer(handler)
-		defer server.Close()
-		fmt.Println(server.URL)
-		_, err := io.Copy(io.Discard, os.Stdin)
-		check(err)
-		return
-	}
-	requests, err := strconv.Atoi(os.Args[1])
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	fmt.Println(server.URL)
+	_, err = io.Copy(io.Discard, os.Stdin)
 	check(err)
-	body := strings.Repeat("x", 200)
-	for n := range requests {
-		r, err := http.NewRequest(http.MethodPost, "/orders", strings.NewReader(body))
-		check(err)
-		r.Header.Set("Idempotency-Key", fmt.Sprintf("%036d", n))
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, r)
-		if w.Body.String() != "200" {
-			log.Fatalf("got %d %s", w.Code, w.Body)
-		}
-	}
 }
 
 // serveBodySize responds with the size of the body.
