@@ -14,7 +14,7 @@ import (
 // reason to 1 KiB.
 type Outcome struct{ sealedOutcome }
 
-type sealedOutcome = core.Sealed[rules.Outcome] // hides the fields from the public API; not encryption
+type sealedOutcome = core.Sealed[rules.Outcome] // hides the fields from the public API
 
 // Succeeded reports that the action happened. A string or []byte result is stored as is, and any other non-nil result
 // as JSON. A result over 64 KiB is replaced by its size and hash.

@@ -284,7 +284,7 @@ func (c *Client) runTask(
 		Backend:       c.server,
 		Task:          t.body,
 		MayHoldPermit: mayHoldPermit,
-		// Repeat decides whether to retry a failed report or, if out is empty, a failed request for a permit.
+		// WaitForRetry decides whether to retry a failed report or, if out is empty, a failed request for a permit.
 		WaitForRetry: func(out api.Outcome, err error) bool {
 			exec.respond(t.Operation, api.StatusError(t.Operation))
 			if driver.ClassOf(err) != driver.ErrUnavailable { // this error may persist, and must not block recovery

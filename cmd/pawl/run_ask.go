@@ -63,7 +63,7 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 	}
 	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
 	if c.Wait < 0 {
-		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must be positive", c.Wait))
+		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must not be negative", c.Wait))
 	}
 	body.Wait = cmp.Or(c.Wait, math.MaxInt64)
 	_, err = b.Ask(ctx, body)

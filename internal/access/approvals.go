@@ -90,8 +90,8 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	return viewIfPending(body.ID, id, err)
 }
 
-// Annotate records a fact about the client of a tool call, whose request body identifies. It requires Execute, and
-// has the results of Ask, but never creates or renews a request.
+// Annotate records a fact about a tool call's client, such as that it has exited, on the request that body describes.
+// It requires Execute, and has the results of Ask, but never creates or renews a request.
 func (s *Session) Annotate(ctx context.Context, body api.Ask, annotation api.Annotation) (api.Waiting, error) {
 	d, by, err := s.authorizeApprovals(Execute, body.Caller)
 	if err != nil {
@@ -99,6 +99,9 @@ func (s *Session) Annotate(ctx context.Context, body api.Ask, annotation api.Ann
 	}
 	request, err := parseAsk(body)
 	if err != nil {
+		return api.Waiting{}, err
+	}
+	if err := s.enableRules(ctx); err != nil {
 		return api.Waiting{}, err
 	}
 	id, err := d.Annotate(ctx, by, request, desk.Annotation(annotation))

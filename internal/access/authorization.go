@@ -85,6 +85,8 @@ type scope struct {
 	auditsOwnTenant bool
 }
 
+// visibleScope returns the requests that the acting caller can reach. It starts from the credential's limits, and
+// changes only their tenants.
 func (s *Session) visibleScope(permission string, named *api.Caller, caller driver.Caller) (scope, error) {
 	visible := scope{limits: s.credential.Limits, auditsOwnTenant: s.credential.OwnTenant}
 	if permission == Operate { // the people list gives an operator no other tenants

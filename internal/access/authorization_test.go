@@ -99,3 +99,19 @@ func TestWhoActsAndWhatTheySee(t *testing.T) { // [Q3, S1]
 		t.Errorf("if this change is intended, run the test with PAWL_RENEW=1 (-want +got):\n%s", diff)
 	}
 }
+
+func TestApprovalsKeepTheCredentialsKindsAndIssuers(t *testing.T) { // [S1]
+	session := sessionsOfEachType(t)["a signed-in user"]
+	session.credential.Limits.Kinds = []string{"refund"}
+	session.credential.Limits.Issuers = []string{"billing"}
+	for _, named := range []*api.Caller{nil, {Principal: "bob", Tenant: "hq"}} {
+		for _, permission := range []string{Execute, Approve, Audit, Operate} {
+			d, _, err := session.authorizeApprovals(permission, named)
+			must.Succeed(t, err)
+			got := d.Gate().Limits()
+			if !slices.Equal(got.Kinds, []string{"refund"}) || !slices.Equal(got.Issuers, []string{"billing"}) {
+				t.Errorf("%s for %v: got the limits %+v, want the credential's", permission, named, got)
+			}
+		}
+	}
+}

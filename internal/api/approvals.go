@@ -42,7 +42,7 @@ type AskBody struct {
 	WaitText string `json:"wait,omitempty"` // Ask.Wait, such as "45s"
 }
 
-// AskOf converts an approval request to its request body.
+// AskOf converts an approval request to the form that a backend accepts.
 func AskOf(r approvals.Request) (body Ask, err error) {
 	body = Ask{ID: r.ID, Why: r.Why, From: FromCaller(r.For), Wait: max(r.Wait, 0)}
 	body.Intent, err = IntentOf(r.Intent)

@@ -19,7 +19,7 @@
 //   - People: the configured list of users, or the number of approvals that a rule requires.
 //   - Guard: make the store require approval for a kind of action.
 //   - Void: invalidate an approval.
-//   - Notice: a notification.
+//   - Notice: a notification, in the names that package driver defines.
 //
 // IDs such as [G3] refer to docs/internals/contract.md.
 package desk

@@ -66,7 +66,7 @@ func parseRule(given Rule, maxLifetime time.Duration) (rule, error) {
 	r.AnswerWithin = cmp.Or(r.AnswerWithin, min(24*time.Hour, maxLifetime)).Truncate(time.Microsecond)
 	r.StartWithin = cmp.Or(r.StartWithin, min(core.DefaultLifetime, maxLifetime)).Truncate(time.Microsecond)
 	amount, unit, _ := strings.Cut(r.UpTo, " ")
-	// Stray detects a quote or an invisible character at either end of the currency.
+	// StrayChar detects a quote or an invisible character at either end of the currency.
 	if form := plainAmount.FindStringSubmatch(amount); form != nil && spelling.StrayChar(unit) == "" {
 		r.maxAmount, _ = new(big.Rat).SetString(amount)
 		r.decimals, r.limitCurrency = len(form[1]), unit

@@ -1,4 +1,4 @@
--- The lists of columns that row.go reads.
+-- The lists of columns that row.go reads. A statement includes the fragment part_NAME by writing @NAME.
 
 -- name: part_operation
 -- The columns of a driver.Operation.

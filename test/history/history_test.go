@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(pgtest.Main(m)) }
 
-// smallHistory is above every fixed bound on the rows that a call reads. The largest is rules.BacklogReads.
+// smallHistory is above every fixed bound on the rows that a measured call reads. The largest is rules.BacklogReads.
 const smallHistory = rules.BacklogReads + 1000
 
 // The databases run one after the other, because the count for SQLite includes everything that this process reads.

@@ -83,7 +83,7 @@ def _warn_of_omitted_attributes(type_name: str) -> None:
 def agrees(approved: Any, reported: Any, allow_null: bool, name: str = "") -> bool:
     """Reports whether the value that a provider reported matches the approved value.
 
-    It mirrors the server's rules.Agrees. A provider may report a number or a boolean as a string. With allow_null, null
+    It mirrors Go's rules.IntentsMatch. A provider may report a number or a boolean as a string. With allow_null, null
     matches any value, because it means that the provider doesn't report that field. name is the value's dotted name.
     """
     if reported is None:

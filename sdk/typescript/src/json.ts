@@ -83,7 +83,7 @@ export function typeName(value: unknown): string {
 /**
  * Reports whether the value that a provider reported matches the approved value.
  *
- * It mirrors the server's rules.Agrees. A provider may report a number or a boolean as a string. With allowNull, null
+ * It mirrors Go's rules.IntentsMatch. A provider may report a number or a boolean as a string. With allowNull, null
  * matches any value, because it means that the provider doesn't report that field. name is the value's dotted name.
  */
 export function agrees(approved: unknown, reported: unknown, allowNull: boolean, name = ""): boolean {
