@@ -58,7 +58,7 @@ credentials: {app: {token_file: app.token, rights: [execute, approve, on_behalf]
 // 50 requesters and 50 approvers on two servers produce one grant and one action [Q4].
 func TestApprovals_ConcurrentRequestsRunOneAction(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { approvalRace(t, "sqlite:pawl.db") })
-	t.Run("postgres", func(t *testing.T) { approvalRace(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t)) })
+	t.Run("postgres", func(t *testing.T) { approvalRace(t, pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t)) })
 }
 
 func approvalRace(t *testing.T, store string) {
@@ -198,9 +198,9 @@ func TestApprovals_Guide(t *testing.T) {
 		"mkfifo waits; "+blocks[7]+" 2>waits &", "exec 3<waits; read -u 3", blocks[8], "wait $!")
 }
 
-// TestPackagesConfiguration checks the configuration that the page of the packages recommends.
+// TestPackagesConfiguration checks the configuration that the web service guide recommends.
 func TestPackagesConfiguration(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/clients.md")
+	page, err := os.ReadFile("../../docs/guides/web-service.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -256,7 +256,8 @@ func TestGuideQuotesTheWebServices(t *testing.T) {
 }
 
 func TestGuideConfiguresStripeForTheWebServices(t *testing.T) {
-	yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(read(t, "../../docs/guides/web-service.md"))
+	_, section, _ := strings.Cut(read(t, "../../docs/guides/web-service.md"), "## Use Stripe\n")
+	yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section)
 	const head = "store: sqlite:pawl.db\ncredentials: {shop: {token_file: token, principal: shop, rights: [execute]}}\n"
 	s, dir := installed(t), t.TempDir()
 	files := map[string]string{"pawl.yaml": head + yaml[1], "token": appToken, "stripe-webhook.key": peopleToken}

@@ -44,7 +44,7 @@ func (r *rig) newShop(t *testing.T, e example) *shop {
 
 // productionServer starts a server with the documented configuration. It keeps its address when it restarts.
 func (r *rig) productionServer(t *testing.T) *server {
-	page := read(t, "../../docs/reference/clients.md")
+	page := read(t, "../../docs/guides/web-service.md")
 	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1]
 	s := &server{binary: r.binary, folder: t.TempDir()}
 	write := func(name, text string) {
