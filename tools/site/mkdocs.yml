@@ -3,7 +3,7 @@ site_name: Pawl
 docs_dir: !ENV PAGES
 site_dir: ../../dist/site
 use_directory_urls: false
-hooks: [source_links.py]
+hooks: [source_links.py, list_indent.py]
 
 strict: true
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
@@ -13,9 +13,11 @@ theme:
   font: false
   features: [content.code.copy, navigation.indexes, search.highlight]
 plugins: [search, offline]
+extra: {polyfills: [iframe-worker.js]}
+extra_javascript: [mermaid.js]
 markdown_extensions:
   - toc: {permalink: true}
-  - sane_lists # without it, each step that follows a code block is numbered 1
+  - sane_lists
   - pymdownx.highlight
   - pymdownx.superfences:
       custom_fences:
@@ -23,11 +25,15 @@ markdown_extensions:
 
 not_in_nav: |
   /docs/internals/decisions/
+  /docs/guides/monitor.md
+  /docs/guides/notices.md
+  /docs/guides/resolve-operations.md
+  /docs/reference/packages.md
   /docs/reference/write-a-store.md
 nav:
   - README.md
   - Contents: docs/README.md
-  - Overview: [docs/concepts.md, docs/guarantees.md, docs/alternatives.md, docs/requirements.md]
+  - Overview: [docs/concepts.md, docs/glossary.md, docs/guarantees.md, docs/alternatives.md, docs/requirements.md]
   - Quickstarts:
       - Go: docs/quickstarts/go.md
       - Python: docs/quickstarts/python.md
@@ -51,12 +57,14 @@ nav:
       - docs/operating/install.md
       - docs/operating/configure.md
       - docs/operating/deploy.md
+      - docs/operating/production-checklist.md
       - docs/operating/cluster.md
       - docs/operating/monitor.md
       - docs/operating/resolve-operations.md
       - docs/operating/backup-and-restore.md
       - docs/operating/move-to-postgres.md
       - docs/operating/upgrade.md
+      - docs/operating/upgrade-older-versions.md
   - Reference:
       - docs/reference/command-line.md
       - docs/reference/configuration.md
@@ -77,9 +85,8 @@ nav:
       - docs/reference/identity-providers.md
       - docs/reference/metrics.md
       - docs/reference/timings.md
-      - docs/reference/timings.md
       - docs/performance.md
-      - Stores: [docs/operating/deploy.md, docs/reference/sqlite.md, docs/reference/postgres.md, docs/reference/mongodb.md]
+      - Stores: [docs/reference/sqlite.md, docs/reference/postgres.md, docs/reference/mongodb.md]
   - Internals:
       - docs/internals/README.md
       - docs/internals/contract.md
