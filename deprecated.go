@@ -8,12 +8,12 @@ import (
 // Core returns the handler's internal representation.
 //
 // Deprecated: Applications can't use the result.
-func (h Handler) Core() (core.Handler, error) { return core.Unseal(h), core.Unseal(h).Err }
+func (h Handler) Core() (core.Handler, error) { return core.Unwrap(h), core.Unwrap(h).Err }
 
 // Core returns the outcome's internal representation.
 //
 // Deprecated: Applications can't use the result.
-func (o Outcome) Core() core.Outcome { return core.Outcome(core.Unseal(o)) }
+func (o Outcome) Core() core.Outcome { return core.Outcome(core.Unwrap(o)) }
 
 // Core returns the configuration's internal representation.
 //

@@ -168,7 +168,7 @@ func ExampleExecuteTx() {
 // TestExamplesOnPostgreSQL runs the examples again, in another process. ExecuteTx has another type of
 // transaction there, so its program is here.
 func TestExamplesOnPostgreSQL(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	dsn := server.DSN("postgres", "postgres")
 	examples := exec.CommandContext(t.Context(), os.Args[0], "-test.v",
 		"-test.run=^Example", "-test.skip=^ExampleExecuteTx$")

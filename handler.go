@@ -47,9 +47,9 @@ type prechecker[I Intent] interface {
 type timingsSource interface{ Timings() timings.Kind }
 
 // Handler performs one kind of operation. Create one with [Handle].
-type Handler struct{ sealedHandler }
+type Handler struct{ opaqueHandler }
 
-type sealedHandler = core.Sealed[core.Handler]
+type opaqueHandler = core.Opaque[core.Handler]
 
 // Handle returns a handler for [New] that runs intents of type I with p.Perform. p can also have these methods:
 //
@@ -63,7 +63,7 @@ type sealedHandler = core.Sealed[core.Handler]
 func Handle[I Intent](p Performer[I]) Handler {
 	h, err := newHandler(p)
 	h.Err = err
-	return Handler{core.Seal(h)}
+	return Handler{core.Wrap(h)}
 }
 
 // newHandler adapts p's typed methods to the engine's untyped handler.
@@ -80,7 +80,7 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 			return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
 		}
 		out, err := p.Perform(ctx, call)
-		return core.Unseal(out), err
+		return core.Unwrap(out), err
 	}
 	h.Check = checkCall[I]
 	precheck, _ := p.(prechecker[I])
@@ -119,11 +119,11 @@ func lookUpOutcome[I Intent](ctx context.Context, f Finder[I], c core.Call) (dri
 		return driver.Intent{}, rules.Outcome{}, err
 	}
 	reported, out, err := f.Find(ctx, call)
-	if err != nil || core.Unseal(out).Type != rules.OutcomeSucceeded && core.Unseal(out).Type != rules.OutcomeFailed {
-		return driver.Intent{}, core.Unseal(out), err
+	if err != nil || core.Unwrap(out).Type != rules.OutcomeSucceeded && core.Unwrap(out).Type != rules.OutcomeFailed {
+		return driver.Intent{}, core.Unwrap(out), err
 	}
 	intent, err := rules.Encode(reported)
-	return intent, core.Unseal(out), err
+	return intent, core.Unwrap(out), err
 }
 
 func newCall[I Intent](c core.Call) (Call[I], error) {
@@ -197,4 +197,4 @@ func checkOptionalMethod(p any, name string, implemented bool) error {
 }
 
 // String returns the handler's kind.
-func (h Handler) String() string { return fmt.Sprintf("handler of %s", core.Unseal(h).Kind) }
+func (h Handler) String() string { return fmt.Sprintf("handler of %s", core.Unwrap(h).Kind) }

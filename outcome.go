@@ -12,9 +12,9 @@ import (
 //
 // Pawl stores results and reasons unencrypted, and shows them to users who can read the operation. It truncates a
 // reason to 1 KiB.
-type Outcome struct{ sealedOutcome }
+type Outcome struct{ opaqueOutcome }
 
-type sealedOutcome = core.Sealed[rules.Outcome] // hides the fields from the public API
+type opaqueOutcome = core.Opaque[rules.Outcome] // hides the fields from the public API
 
 // Succeeded reports that the action happened. A string or []byte result is stored as is, and any other non-nil result
 // as JSON. A result over 64 KiB is replaced by its size and hash.
@@ -32,12 +32,12 @@ func Succeeded(result any) Outcome {
 			out.Result = []byte("the result can't be written as JSON") // still a success: the action happened
 		}
 	}
-	return Outcome{core.Seal(out)}
+	return Outcome{core.Wrap(out)}
 }
 
 // Failed reports that the provider definitively declined the action: nothing happened, and nothing will.
 func Failed(reason string) Outcome {
-	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
+	return Outcome{core.Wrap(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }
 
 // NotSent reports that this call had no effect and is safe to retry. Either no connection was opened, or the provider
@@ -48,9 +48,9 @@ func Failed(reason string) Outcome {
 // that has an Idempotency-Key header, unless the request has a body and its GetBody is nil. For a request without a
 // body, use idempotency.Transport.
 func NotSent(reason string) Outcome {
-	return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
+	return Outcome{core.Wrap(rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason})}
 }
 
 // Absent reports that the provider responded and has no record of the call. Return it only from [Finder.Find].
 // From Perform, it counts as an unknown outcome.
-func Absent() Outcome { return Outcome{core.Seal(rules.Outcome{Type: rules.OutcomeAbsent})} }
+func Absent() Outcome { return Outcome{core.Wrap(rules.Outcome{Type: rules.OutcomeAbsent})} }

@@ -31,9 +31,9 @@ import (
 
 // Desk is the approvals API. It creates approval requests and records approvers' decisions. Create one with [New]. It
 // doesn't need to be closed.
-type Desk struct{ sealedDesk }
+type Desk struct{ opaqueDesk }
 
-type sealedDesk = core.Sealed[*desk.Desk]
+type opaqueDesk = core.Opaque[*desk.Desk]
 
 // New returns a Desk that uses the gate's store and limits. Give all instances the same rules.
 //
@@ -53,14 +53,14 @@ func New(ctx context.Context, gate *pawl.Gate, rules ...Rule) (*Desk, error) {
 	for _, r := range rules {
 		list = append(list, desk.Rule(r))
 	}
-	d, err := desk.New(core.Unseal(gate), list)
+	d, err := desk.New(core.Unwrap(gate), list)
 	if err == nil {
 		err = d.Guard(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &Desk{core.Seal(d)}, nil
+	return &Desk{core.Wrap(d)}, nil
 }
 
 // Release removes a kind's approval requirement from the store. Delete the kind's rules first, or the next [New]
@@ -104,10 +104,10 @@ type Request struct {
 //   - ErrExpired: the request expired while Ask was waiting. The next call resubmits it.
 //   - ErrKeyReused: the ID is in use for another intent or caller.
 func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
-	core.Unseal(d).Gate().WarnOfOmittedFields(ctx, r.Intent)
+	core.Unwrap(d).Gate().WarnOfOmittedFields(ctx, r.Intent)
 	intent, err := rules.Encode(r.Intent)
 	if err == nil {
-		_, err = core.Unseal(d).Ask(ctx, toPerson(r.For),
+		_, err = core.Unwrap(d).Ask(ctx, toUser(r.For),
 			desk.Request{ID: r.ID, Intent: intent, Why: r.Why, Wait: r.Wait})
 	}
 	if err != nil {
@@ -120,7 +120,7 @@ func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
 // that they approved or denied, and their tenant's requests whose rule requires their role. For any other request, Get
 // returns ErrNotFound.
 func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, error) {
-	return toReview(core.Unseal(d).Get(ctx, toPerson(by), id))
+	return toReview(core.Unwrap(d).Get(ctx, toUser(by), id))
 }
 
 // List returns one page of the requests that the user by can read, and the cursor of the next page. Pending requests
@@ -129,13 +129,13 @@ func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, erro
 // Continue until the cursor is empty, because any page can be short or empty. A request that changes between two calls
 // can appear on both pages.
 func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Review, next string, err error) {
-	page, err := core.Unseal(d).List(ctx, toPerson(by), desk.Query{Filter: desk.Filter(f)})
+	page, err := core.Unwrap(d).List(ctx, toUser(by), desk.Query{Filter: desk.Filter(f)})
 	return toReviews(page.Reviews), page.Next, err
 }
 
 // Count counts the pending requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
 func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, error) {
-	counts, err := core.Unseal(d).Count(ctx, toPerson(by), desk.Query{Filter: desk.Filter(f)})
+	counts, err := core.Unwrap(d).Count(ctx, toUser(by), desk.Query{Filter: desk.Filter(f)})
 	return Counts(counts), err
 }
 
@@ -150,7 +150,7 @@ func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, err
 //     changed, or its duplicate warning ([Review.SameAction]) has new information. Read the request again.
 //   - ErrNotFound: the user's tenant has no such request.
 func (d *Desk) Approve(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
-	return toReview(core.Unseal(d).Answer(ctx, toPerson(by), seen, why, true))
+	return toReview(core.Unwrap(d).Answer(ctx, toUser(by), seen, why, true))
 }
 
 // Deny denies a pending request. One denial is final: no action ever runs with the request's ID. A user who has already
@@ -158,7 +158,7 @@ func (d *Desk) Approve(ctx context.Context, by pawl.Caller, seen, why string) (R
 //
 // Deny returns the same errors as [Desk.Approve], except that a new duplicate warning never blocks a denial.
 func (d *Desk) Deny(ctx context.Context, by pawl.Caller, seen, why string) (Review, error) {
-	return toReview(core.Unseal(d).Answer(ctx, toPerson(by), seen, why, false))
+	return toReview(core.Unwrap(d).Answer(ctx, toUser(by), seen, why, false))
 }
 
 // Withdraw cancels the requester's own request, even if it is approved. A nil error means that no action has run with
@@ -168,11 +168,11 @@ func (d *Desk) Deny(ctx context.Context, by pawl.Caller, seen, why string) (Revi
 //   - ErrRefused: the action has started, or the user isn't the requester.
 //   - ErrNotFound: the request doesn't exist, or the user can't read it.
 func (d *Desk) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (Review, error) {
-	return toReview(core.Unseal(d).Withdraw(ctx, toPerson(by), id, why))
+	return toReview(core.Unwrap(d).Withdraw(ctx, toUser(by), id, why))
 }
 
-// toPerson returns c as a user with permission to decide requests. The approval rules still apply.
-func toPerson(c pawl.Caller) desk.User { return desk.User{Caller: driver.Caller(c), CanDecide: true} }
+// toUser returns c as a user with permission to decide requests. The approval rules still apply.
+func toUser(c pawl.Caller) desk.User { return desk.User{Caller: driver.Caller(c), CanDecide: true} }
 
 func toReview(r desk.Review, err error) (Review, error) { return Review(r), err }
 

@@ -7,32 +7,32 @@ import (
 )
 
 func TestOneApprovalOneAction(t *testing.T) {
-	onAll(t, func(w *world) {
+	onEachStore(t, func(w *world) {
 		ctx := w.Context()
 		_, err := w.ask("ticket-42", usd("250.00"))
-		w.class("the first Ask", err, pawl.ErrPending)
+		w.wantErr("the first Ask", err, pawl.ErrPending)
 		_, err = w.execute("ticket-42", alice)
-		w.class("Execute while it waits", err, pawl.ErrRefused)
+		w.wantErr("Execute while it waits", err, pawl.ErrRefused)
 		_, err = w.gate.Issue(ctx, pawl.Approval{ID: "ticket-42", By: "alice", For: alice, Intent: usd("250.00")})
-		w.class("Issue while it waits", err, pawl.ErrRefused)
+		w.wantErr("Issue while it waits", err, pawl.ErrRefused)
 		_, err = w.gate.Issue(ctx, pawl.Approval{ID: "ticket-43", By: "alice", For: alice, Intent: usd("250.00")})
-		w.class("Issue beside it", err, pawl.ErrRefused)
+		w.wantErr("Issue beside it", err, pawl.ErrRefused)
 		_, err = w.gate.Execute(ctx, pawl.Request{Under: pawl.Key("mine"), Caller: alice, Intent: usd("250.00")})
-		w.class("a key", err, pawl.ErrRefused)
+		w.wantErr("a key", err, pawl.ErrRefused)
 		if err := w.approve(bob, "ticket-42"); err != nil {
 			w.Fatal(err)
 		}
 		grant, err := w.ask("ticket-42", usd("250.00"))
-		w.class("Ask after the approval", err, nil)
+		w.wantErr("Ask after the approval", err, nil)
 		for range 2 {
 			op, err := w.gate.Execute(ctx, pawl.Request{Under: grant, Caller: alice})
-			w.class("Execute", err, nil)
+			w.wantErr("Execute", err, nil)
 			if op.Result != "cr_8812" {
 				w.Errorf("the result is %q", op.Result)
 			}
 		}
 		_, err = w.ask("ticket-42", usd("250.00"))
-		w.class("Ask after it ran", err, nil)
+		w.wantErr("Ask after it ran", err, nil)
 		if n := len(w.billing.ran()); n != 1 {
 			w.Errorf("it ran %d times", n)
 		}

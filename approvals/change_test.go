@@ -20,22 +20,22 @@ func credits(list ...approvals.Rule) []approvals.Rule {
 }
 
 func TestAskingAgainNeverWeakens(t *testing.T) { // [Q7]
-	onAll(t, func(w *world) {
+	onEachStore(t, func(w *world) {
 		w.ask("t-1", usd("900.00"))
 		w.desk = w.newDesk(credits(approvals.Rule{Free: true})...)
 		_, err := w.ask("t-1", usd("900.00"))
-		w.class("a poll under a free rule", err, pawl.ErrPending)
+		w.wantErr("a poll under a free rule", err, pawl.ErrPending)
 		if w.pass != nil {
 			w.pass(25 * time.Hour)
 			_, err = w.ask("t-1", usd("900.00"))
-			w.class("the same after it has expired", err, pawl.ErrPending)
+			w.wantErr("the same after it has expired", err, pawl.ErrPending)
 		}
-		w.class("without the role", second(w.desk.Get(w.Context(), eve, "t-1")), pawl.ErrNotFound)
-		w.class("Bob", w.approve(bob, "t-1"), nil)
+		w.wantErr("without the role", errOf(w.desk.Get(w.Context(), eve, "t-1")), pawl.ErrNotFound)
+		w.wantErr("Bob", w.approve(bob, "t-1"), nil)
 		w.wantStatus("t-1", "waiting", "bob")
-		w.class("Carol", w.approve(carol, "t-1"), nil)
+		w.wantErr("Carol", w.approve(carol, "t-1"), nil)
 		_, err = w.execute("t-1", alice)
-		w.class("Execute", err, nil)
+		w.wantErr("Execute", err, nil)
 	})
 }
 
@@ -48,19 +48,19 @@ func TestUnrelatedRolesMustBothApprove(t *testing.T) { // [Q7]
 	if r := w.list(bob)["t-1"]; r.Seen != "" || !strings.Contains(r.Note, "director") {
 		t.Errorf("before the director's yes, a lead sees %+v", r)
 	}
-	seen := w.seen(dora, "t-1")
+	seen := w.seenToken(dora, "t-1")
 	for range 2 {
-		w.class("Dora", second(w.desk.Approve(t.Context(), dora, seen, "")), nil)
+		w.wantErr("Dora", errOf(w.desk.Approve(t.Context(), dora, seen, "")), nil)
 	}
 	w.wantStatus("t-1", "waiting")
-	w.class("Bob", w.approve(bob, "t-1"), nil)
+	w.wantErr("Bob", w.approve(bob, "t-1"), nil)
 	if r := w.wantStatus("t-1", "approved", "bob"); len(r.Events) != 3 || r.Events[1].Effect != "" {
 		t.Errorf("the record is %+v", r.Events)
 	}
 
 	w.pass(25 * time.Hour)
 	w.ask("expires", usd("250.00"))
-	w.class("Dora", w.approve(dora, "expires"), nil)
+	w.wantErr("Dora", w.approve(dora, "expires"), nil)
 	w.wantStatus("expires", "approved", "dora")
 }
 
@@ -72,8 +72,8 @@ func TestRoleForLargerAmountsIsStricter(t *testing.T) { // [Q7]
 		w := inMemory(t, limit(order[0])...)
 		w.ask("t-1", usd("250.00"))
 		w.desk = w.newDesk(limit(order[1])...)
-		w.class("a lead", second(w.desk.Get(t.Context(), bob, "t-1")), pawl.ErrNotFound)
-		w.class("a director", w.approve(pawl.Caller{Principal: "dora", Scopes: []string{"director"}}, "t-1"), nil)
+		w.wantErr("a lead", errOf(w.desk.Get(t.Context(), bob, "t-1")), pawl.ErrNotFound)
+		w.wantErr("a director", w.approve(pawl.Caller{Principal: "dora", Scopes: []string{"director"}}, "t-1"), nil)
 		w.wantStatus("t-1", "approved", "dora")
 	}
 }
@@ -112,7 +112,7 @@ func TestAnyTwoVersionsOfTheRules(t *testing.T) {
 			by := people[random.IntN(len(people))]
 			if r, err := desks[at].Get(t.Context(), by, "t-1"); err == nil && r.Seen != "" {
 				r, err = desks[at].Approve(t.Context(), by, r.Seen, "")
-				w.class("Approve", err, nil)
+				w.wantErr("Approve", err, nil)
 				answered = append(answered, by)
 				status = r.Status
 			}

@@ -15,8 +15,8 @@ import (
 func TestDecisionOnADeniedRequestSaysThatItWasDenied(t *testing.T) {
 	w := inMemory(t)
 	w.pending("ticket-1")
-	carolSaw := w.seen(carol, "ticket-1")
-	w.class("the denial", w.answer(w.desk.Deny, bob, w.seen(bob, "ticket-1"), "no"), nil)
+	carolSaw := w.seenToken(carol, "ticket-1")
+	w.wantErr("the denial", w.answer(w.desk.Deny, bob, w.seenToken(bob, "ticket-1"), "no"), nil)
 	for name, decide := range map[string]decision{"approval": w.desk.Approve, "denial": w.desk.Deny} {
 		if err := w.answer(decide, carol, carolSaw, "checked"); driver.ReasonOf(err) != rules.ReasonRevoked {
 			t.Errorf("another user's %s got the error %v", name, err)
@@ -27,20 +27,20 @@ func TestDecisionOnADeniedRequestSaysThatItWasDenied(t *testing.T) {
 func TestRetriedApprovalOfAnExpiredRequestIsNotASuccess(t *testing.T) { // [Q8]
 	w := inMemory(t)
 	_, err := w.ask("ticket-1", usd("900.00"))
-	w.class("the request", err, pawl.ErrPending)
-	seen := w.seen(bob, "ticket-1")
-	w.class("the approval", w.answer(w.desk.Approve, bob, seen, "checked"), nil)
+	w.wantErr("the request", err, pawl.ErrPending)
+	seen := w.seenToken(bob, "ticket-1")
+	w.wantErr("the approval", w.answer(w.desk.Approve, bob, seen, "checked"), nil)
 	w.pass(30 * 24 * time.Hour)
-	w.class("its retry", w.answer(w.desk.Approve, bob, seen, "checked"), pawl.ErrExpired)
+	w.wantErr("its retry", w.answer(w.desk.Approve, bob, seen, "checked"), pawl.ErrExpired)
 }
 
 func TestOtherDetailsNeverReopenAnExpiredRequest(t *testing.T) { // [Q1]
 	w := inMemory(t)
 	_, err := w.ask("ticket-1", usd("900.00"))
-	w.class("the request", err, pawl.ErrPending)
+	w.wantErr("the request", err, pawl.ErrPending)
 	w.pass(30 * 24 * time.Hour)
 	_, err = w.ask("ticket-1", usd("5.00"))
-	w.class("an auto-approved amount", err, pawl.ErrKeyReused)
+	w.wantErr("an auto-approved amount", err, pawl.ErrKeyReused)
 	if status := w.list(alice)["ticket-1"].Status; status != rules.RequestExpired {
 		t.Errorf("the request is %s, want expired", status)
 	}
@@ -49,20 +49,20 @@ func TestOtherDetailsNeverReopenAnExpiredRequest(t *testing.T) { // [Q1]
 func TestRelaxedRuleNeverAutoApprovesAPendingRequest(t *testing.T) { // [Q7]
 	w := inMemory(t)
 	_, err := w.ask("ticket-1", usd("900.00"))
-	w.class("the request", err, pawl.ErrPending)
+	w.wantErr("the request", err, pawl.ErrPending)
 	w.desk = w.newDesk(approvals.Rule{Kind: "credit.create", Free: true})
-	w.class("the first approval", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("the first approval", w.approve(bob, "ticket-1"), nil)
 	_, err = w.ask("ticket-1", usd("900.00"))
-	w.class("the request with one approval", err, pawl.ErrPending)
+	w.wantErr("the request with one approval", err, pawl.ErrPending)
 }
 
 func TestApprovedRequestBelongsOnlyToItsRequester(t *testing.T) { // [Q5, S1]
 	w := inMemory(t)
 	w.pending("ticket-1")
-	w.class("the approval", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("the approval", w.approve(bob, "ticket-1"), nil)
 
 	_, err := w.gate.Issue(t.Context(), pawl.Approval{ID: "ticket-1", By: "eve", For: alice, Intent: usd("250.00")})
-	w.class("Issue with the request's ID", err, pawl.ErrRefused)
+	w.wantErr("Issue with the request's ID", err, pawl.ErrRefused)
 
 	w.billing.check = errors.New("the account A-1187 is closed")
 	if _, err := w.execute("ticket-1", eve); !errors.Is(err, pawl.ErrRefused) || errors.Is(err, w.billing.check) {
@@ -78,6 +78,6 @@ func TestOlderDuplicateThatWasNotShownIsReadFirst(t *testing.T) { // [Q13]
 	prefix, marks := seen[:cut], seen[cut:]
 	for _, oneMark := range []string{marks[:len(marks)/2], marks[len(marks)/2:]} {
 		err := w.answer(w.desk.Approve, bob, prefix+oneMark, "")
-		w.class("an approval after one of two duplicates", err, pawl.ErrExpired)
+		w.wantErr("an approval after one of two duplicates", err, pawl.ErrExpired)
 	}
 }

@@ -23,7 +23,7 @@ import (
 func (w *world) get(by pawl.Caller, id string) approvals.Review {
 	w.Helper()
 	r, err := w.desk.Get(w.Context(), by, id)
-	w.class("Get", err, nil)
+	w.wantErr("Get", err, nil)
 	return r
 }
 
@@ -32,7 +32,7 @@ func (w *world) pending(ids ...string) {
 	w.Helper()
 	for _, id := range ids {
 		_, err := w.ask(id, usd("250.00"))
-		w.class("Ask", err, pawl.ErrPending)
+		w.wantErr("Ask", err, pawl.ErrPending)
 		if w.pass != nil {
 			w.pass(time.Millisecond)
 		}
@@ -45,10 +45,10 @@ func (w *world) answers(by pawl.Caller, id string, yes bool) {
 	if yes {
 		answer = w.desk.Approve
 	}
-	w.class("the answer to "+id, second(answer(w.Context(), by, w.get(by, id).Seen, "fraud?")), nil)
+	w.wantErr("the answer to "+id, errOf(answer(w.Context(), by, w.get(by, id).Seen, "fraud?")), nil)
 }
 
-func (w *world) runs(id string) {
+func (w *world) approveAndRun(id string) {
 	w.Helper()
 	w.answers(carol, id, true)
 	_, _ = w.execute(id, alice) // the ledger decides how it ends
@@ -68,7 +68,7 @@ func (w *world) wantWarning(r approvals.Review, want ...string) {
 	}
 }
 
-func (w *world) readsAgain(by pawl.Caller, seen string) {
+func (w *world) wantStaleReview(by pawl.Caller, seen string) {
 	w.Helper()
 	_, err := w.desk.Approve(w.Context(), by, seen, "")
 	if driver.ClassOf(err) != driver.ErrExpired || driver.ReasonOf(err) != "same_action" {
@@ -88,7 +88,7 @@ func (w *world) settle(id driver.OperationID, status driver.Status, by string) {
 		}
 		return driver.Change{Write: true, Next: o}, nil
 	})
-	w.class("Change", err, nil)
+	w.wantErr("Change", err, nil)
 }
 
 func (w *world) idOf(name string) driver.OperationID {
@@ -103,7 +103,7 @@ type withoutMatcher struct {
 
 // alsoWithoutMatcher runs test on every store, and on a store that doesn't implement driver.Matcher.
 func alsoWithoutMatcher(t *testing.T, test func(w *world)) {
-	onAll(t, test)
+	onEachStore(t, test)
 	t.Run("without Matcher", func(t *testing.T) {
 		s := inMemory(t).store
 		test(newWorld(t, withoutMatcher{s, s.(driver.Approver)}))
@@ -115,10 +115,10 @@ func TestWarningCoversEachRequest(t *testing.T) {
 		ctx := w.Context()
 		w.pending("denied", "withdrawn", "approved", "succeeded", "resolved", "waiting", "new")
 		w.answers(bob, "denied", false)
-		w.class("Withdraw", second(w.desk.Withdraw(ctx, alice, "withdrawn", "")), nil)
+		w.wantErr("Withdraw", errOf(w.desk.Withdraw(ctx, alice, "withdrawn", "")), nil)
 		w.answers(carol, "approved", true)
-		w.runs("succeeded")
-		w.runs("resolved")
+		w.approveAndRun("succeeded")
+		w.approveAndRun("resolved")
 		w.settle(w.idOf("resolved"), driver.Failed, "nina")
 		_, _ = w.ask("other amount", usd("250.01"))
 		elsewhere := pawl.Caller{Principal: "alice", Tenant: "globex"}
@@ -146,34 +146,34 @@ func TestWarningCoversEachRequest(t *testing.T) {
 		if own := w.get(alice, "new"); own.SameAction != nil {
 			w.Errorf("the asker, who can't answer, sees %+v", own.SameAction)
 		}
-		w.class("a yes after the warning", second(w.desk.Approve(ctx, carol, r.Seen, "")), nil)
+		w.wantErr("a yes after the warning", errOf(w.desk.Approve(ctx, carol, r.Seen, "")), nil)
 	})
 }
 
 func TestWarningThatAppearsIsReadFirst(t *testing.T) {
-	onAll(t, func(w *world) {
+	onEachStore(t, func(w *world) {
 		ctx := w.Context()
 		w.pending("first")
-		plain := w.seen(bob, "first")
+		plain := w.seenToken(bob, "first")
 		w.pending("second")
-		w.readsAgain(bob, plain)
+		w.wantStaleReview(bob, plain)
 
-		waiting := w.seen(bob, "first")
+		waiting := w.seenToken(bob, "first")
 		if !strings.HasPrefix(waiting, plain+".") {
 			w.Errorf("with a warning, seen is %s; without one, it was %s", waiting, plain)
 		}
 		w.answers(carol, "second", true)
-		w.readsAgain(bob, waiting)
-		w.readsAgain(carol, w.get(carol, "first").Seen[:len(plain)]+w.seen(bob, "first")[len(plain):])
+		w.wantStaleReview(bob, waiting)
+		w.wantStaleReview(carol, w.get(carol, "first").Seen[:len(plain)]+w.seenToken(bob, "first")[len(plain):])
 
-		approved := w.seen(bob, "first")
+		approved := w.seenToken(bob, "first")
 		_, err := w.execute("second", alice)
-		w.class("Execute", err, nil)
-		if now := w.seen(bob, "first"); now != approved {
+		w.wantErr("Execute", err, nil)
+		if now := w.seenToken(bob, "first"); now != approved {
 			w.Errorf("seen has changed only because the other action ran")
 		}
 		for range 2 {
-			w.class("a yes after the other action has moved on", second(w.desk.Approve(ctx, bob, approved, "")), nil)
+			w.wantErr("a yes after the other action has moved on", errOf(w.desk.Approve(ctx, bob, approved, "")), nil)
 		}
 	})
 }
@@ -181,16 +181,16 @@ func TestWarningThatAppearsIsReadFirst(t *testing.T) {
 func TestFailureThatWasASuccessIsReadFirst(t *testing.T) {
 	w := inMemory(t)
 	w.pending("first", "second", "third")
-	w.runs("first")
+	w.approveAndRun("first")
 	w.settle(w.idOf("first"), driver.NeedsReconciliation, "")
-	unknown := w.seen(bob, "third")
+	unknown := w.seenToken(bob, "third")
 	w.settle(w.idOf("first"), driver.Failed, "nina")
-	w.class("a yes after the outcome became a failure", second(w.desk.Approve(w.Context(), bob, unknown, "")), nil)
+	w.wantErr("a yes after the outcome became a failure", errOf(w.desk.Approve(w.Context(), bob, unknown, "")), nil)
 
-	failed := w.seen(bob, "second")
+	failed := w.seenToken(bob, "second")
 	w.settle(w.idOf("first"), driver.Succeeded, "")
-	w.readsAgain(bob, failed)
-	w.class("a no needs no second reading", second(w.desk.Deny(w.Context(), bob, failed, "")), nil)
+	w.wantStaleReview(bob, failed)
+	w.wantErr("a no needs no second reading", errOf(w.desk.Deny(w.Context(), bob, failed, "")), nil)
 }
 
 // An approver's own decisions don't make the rest of a list stale, however many of its requests are duplicates.
@@ -204,9 +204,9 @@ func TestEqualRequestsAreAnsweredTogether(t *testing.T) {
 			if len(r.SameAction)+r.MoreSameAction != n-1 {
 				t.Errorf("%s warns of %d and %d more, want %d", id, len(r.SameAction), r.MoreSameAction, n-1)
 			}
-			w.class("Approve", second(w.desk.Approve(w.Context(), bob, r.Seen, "")), nil)
+			w.wantErr("Approve", errOf(w.desk.Approve(w.Context(), bob, r.Seen, "")), nil)
 			_, err := w.execute(id, alice)
-			w.class("Execute", err, nil)
+			w.wantErr("Execute", err, nil)
 		}
 	}
 }
@@ -215,12 +215,12 @@ func TestWarningShowsDenialAmongManyDuplicates(t *testing.T) {
 	w := inMemory(t)
 	w.pending("denied", "succeeded")
 	w.answers(bob, "denied", false)
-	w.runs("succeeded")
+	w.approveAndRun("succeeded")
 	for i := range 30 {
 		id := fmt.Sprint("noise-", i)
 		w.pending(id)
 		if i%2 == 0 {
-			w.class("Withdraw", second(w.desk.Withdraw(w.Context(), alice, id, "")), nil)
+			w.wantErr("Withdraw", errOf(w.desk.Withdraw(w.Context(), alice, id, "")), nil)
 		}
 	}
 	w.pending("new")
@@ -230,7 +230,7 @@ func TestWarningShowsDenialAmongManyDuplicates(t *testing.T) {
 		t.Errorf("the warning is %+v, and %d more", r.SameAction, r.MoreSameAction)
 	}
 	w.pending("newer")
-	w.readsAgain(carol, r.Seen)
+	w.wantStaleReview(carol, r.Seen)
 }
 
 // An operation from before the first rule has no request.
@@ -242,10 +242,10 @@ func TestWarningCoversOperations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := inMemory(t)
 			ctx := w.Context()
-			w.class("Release", approvals.Release(ctx, w.store, "credit.create"), nil)
+			w.wantErr("Release", approvals.Release(ctx, w.store, "credit.create"), nil)
 			byKey := func(key string, by pawl.Caller) driver.OperationID {
 				op, err := w.gate.Execute(ctx, pawl.Request{Under: pawl.Key(key), Caller: by, Intent: usd("250.00")})
-				w.class("Execute", err, nil)
+				w.wantErr("Execute", err, nil)
 				id, _ := rules.ParseID(op.ID)
 				return id
 			}
@@ -314,7 +314,7 @@ func TestSearchMissesNoRequest(t *testing.T) {
 	}
 	_, _ = writer.ask("double", usd("300.00"))
 	writer.pass(2 * time.Hour)
-	w.readsAgain(carol, plain)
+	w.wantStaleReview(carol, plain)
 }
 
 func TestWarningKeepsSecrets(t *testing.T) { // [S1]
@@ -341,10 +341,10 @@ func (failingMatcher) Match(context.Context, driver.Pattern) ([]driver.Match, ti
 func TestApprovalRequiresDuplicateSearch(t *testing.T) {
 	healthy := inMemory(t)
 	healthy.pending("t-1")
-	seen := healthy.seen(bob, "t-1")
+	seen := healthy.seenToken(bob, "t-1")
 	w := newWorld(t, failingMatcher{healthy.store.(*memstore.Store)})
-	w.class("Get", second(w.desk.Get(w.Context(), bob, "t-1")), pawl.ErrUnavailable)
-	w.class("Approve", second(w.desk.Approve(w.Context(), bob, seen, "")), pawl.ErrUnavailable)
-	w.class("Get by the asker", second(w.desk.Get(w.Context(), alice, "t-1")), nil)
-	w.class("Deny", second(w.desk.Deny(w.Context(), bob, seen, "")), nil)
+	w.wantErr("Get", errOf(w.desk.Get(w.Context(), bob, "t-1")), pawl.ErrUnavailable)
+	w.wantErr("Approve", errOf(w.desk.Approve(w.Context(), bob, seen, "")), pawl.ErrUnavailable)
+	w.wantErr("Get by the asker", errOf(w.desk.Get(w.Context(), alice, "t-1")), nil)
+	w.wantErr("Deny", errOf(w.desk.Deny(w.Context(), bob, seen, "")), nil)
 }

@@ -18,9 +18,9 @@ import (
 func (w *world) askKind(id string, by pawl.Caller, kind, details, why string) {
 	w.Helper()
 	intent, err := pawl.NewIntent(kind, json.RawMessage(details))
-	w.class("NewIntent", err, nil)
+	w.wantErr("NewIntent", err, nil)
 	_, err = w.desk.Ask(w.Context(), approvals.Request{ID: id, For: by, Intent: intent, Why: why})
-	w.class("Ask", err, pawl.ErrPending)
+	w.wantErr("Ask", err, pawl.ErrPending)
 	if w.pass != nil {
 		w.pass(time.Second)
 	}
@@ -31,7 +31,7 @@ func (w *world) ids(by pawl.Caller, f approvals.Filter) (ids []string) {
 	w.Helper()
 	for {
 		page, next, err := w.desk.List(w.Context(), by, f)
-		w.class("List", err, nil)
+		w.wantErr("List", err, nil)
 		for _, r := range page {
 			ids = append(ids, r.ID)
 		}
@@ -63,8 +63,8 @@ func TestWhatExpiresFirstComesFirst(t *testing.T) {
 
 	f.Waiting = true
 	page, next, err := w.desk.List(w.Context(), bob, f)
-	w.class("List", err, nil)
-	w.class("Deny", second(w.desk.Deny(w.Context(), bob, page[len(page)-1].Seen, "")), nil)
+	w.wantErr("List", err, nil)
+	w.wantErr("Deny", errOf(w.desk.Deny(w.Context(), bob, page[len(page)-1].Seen, "")), nil)
 	f.Cursor = next
 	if diff := cmp.Diff(want[len(page):], w.ids(bob, f)); diff != "" {
 		t.Errorf("after an answer to the cursor's request (-want +got):\n%s", diff)
@@ -87,12 +87,12 @@ func TestToolCallsKeepTheirOrder(t *testing.T) {
 }
 
 func TestFiltersAndCounts(t *testing.T) {
-	onAll(t, func(w *world) {
+	onEachStore(t, func(w *world) {
 		w.desk = w.newDesk(
 			approvals.Rule{Kind: "refund", People: 2, Role: "lead"},
 			approvals.Rule{Kind: "salary", Role: "finance"})
 		listed := []approvals.Person{{Name: "eve", DisplayName: "Ève Marsh"}}
-		w.class("SetPeople", w.desk.SetPeople(approvals.People{List: listed}), nil)
+		w.wantErr("SetPeople", w.desk.SetPeople(approvals.People{List: listed}), nil)
 		w.askKind("a", alice, "refund", `{"ticket":"ZD-4711","path":"C:\\tmp"}`, "Parcel lost")
 		w.askKind("b", eve, "refund", `{"ticket":"ZD-4712"}`, "parcel late")
 		w.askKind("denied", eve, "refund", `{"ticket":"ZD-4713"}`, "")
@@ -150,6 +150,6 @@ func TestInvalidFilters(t *testing.T) {
 		{Cursor: "expiry..", Order: approvals.ByExpiry},
 	} {
 		_, _, err := w.desk.List(w.Context(), bob, f)
-		w.class(fmt.Sprintf("%.100v", f), err, pawl.ErrInvalid)
+		w.wantErr(fmt.Sprintf("%.100v", f), err, pawl.ErrInvalid)
 	}
 }

@@ -47,7 +47,7 @@ func (d *Desk) SetPeople(p People) error {
 	if err != nil {
 		return err
 	}
-	core.Unseal(d).SetPeople(people)
+	core.Unwrap(d).SetPeople(people)
 	return nil
 }
 
@@ -60,6 +60,6 @@ func (d *Desk) SetPeople(p People) error {
 // Void returns the affected requests. It also returns the fully approved requests that have this user's approval and
 // whose actions haven't started. Those keep the status "approved" unless you revoke their grants.
 func (d *Desk) Void(ctx context.Context, by pawl.Caller, name, why string) ([]Review, error) {
-	list, err := core.Unseal(d).Void(ctx, toPerson(by), name, why)
+	list, err := core.Unwrap(d).Void(ctx, toUser(by), name, why)
 	return toReviews(list), err
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-func company() approvals.People {
+func testUsers() approvals.People {
 	return approvals.People{
 		List: []approvals.Person{
 			{Name: "alice", OtherNames: []string{"alice@example.com"}, Roles: []string{"lead"}},
@@ -38,20 +38,20 @@ func (w *world) wantStatus(id, status string, approved ...string) approvals.Revi
 }
 
 func TestOnePersonUnderSeveralNames(t *testing.T) { // [Q3]
-	onAll(t, func(w *world) {
-		w.setPeople(company())
+	onEachStore(t, func(w *world) {
+		w.setPeople(testUsers())
 		w.ask("t-1", usd("900.00"))
 		bySub, byAddress := pawl.Caller{Principal: "f3b1"}, pawl.Caller{Principal: "alice@example.com"}
-		early := w.seen(bySub, "t-1")
-		w.class("Bob", w.approve(pawl.Caller{Principal: "bob"}, "t-1"), nil)
-		w.class("Bob by his sub", second(w.desk.Approve(w.Context(), bySub, early, "")), nil)
+		early := w.seenToken(bySub, "t-1")
+		w.wantErr("Bob", w.approve(pawl.Caller{Principal: "bob"}, "t-1"), nil)
+		w.wantErr("Bob by his sub", errOf(w.desk.Approve(w.Context(), bySub, early, "")), nil)
 		if r := w.list(byAddress)["t-1"]; r.Seen != "" || !strings.Contains(r.Note, "requested this, so") {
 			w.Errorf("Alice can answer under her address: %+v", r)
 		}
 		if r := w.wantStatus("t-1", "waiting", "bob"); r.DisplayNames["bob"] != "Bob from Support" {
 			w.Errorf("the display names are %q", r.DisplayNames)
 		}
-		w.class("a member of the group", w.approve(pawl.Caller{
+		w.wantErr("a member of the group", w.approve(pawl.Caller{
 			Principal: "dora", Scopes: []string{"support-leads"},
 		}, "t-1"), nil)
 		w.wantStatus("t-1", "approved", "bob", "dora")
@@ -62,21 +62,21 @@ func TestListShowsLaterWhoIsOnePerson(t *testing.T) { // [Q3]
 	w := inMemory(t, approvals.Rule{Kind: "credit.create", People: 4})
 	w.ask("t-1", usd("900.00"))
 	for _, name := range []string{"bob", "f3b1", "alice@example.com"} {
-		w.class(name, w.approve(pawl.Caller{Principal: name}, "t-1"), nil)
+		w.wantErr(name, w.approve(pawl.Caller{Principal: name}, "t-1"), nil)
 	}
-	w.setPeople(company())
-	w.class("Carol", w.approve(carol, "t-1"), nil)
+	w.setPeople(testUsers())
+	w.wantErr("Carol", w.approve(carol, "t-1"), nil)
 	w.wantStatus("t-1", "waiting", "bob", "carol")
 }
 
 func TestOnlyTheExactNameGetsARole(t *testing.T) {
 	w := inMemory(t)
-	w.setPeople(company())
+	w.setPeople(testUsers())
 	for _, tenant := range []string{"a", "b", "c", "hq"} {
 		for _, id := range []string{"same", "of-" + tenant} {
 			asker := pawl.Caller{Principal: "eve", Tenant: tenant}
 			_, err := w.desk.Ask(t.Context(), approvals.Request{ID: id, For: asker, Intent: usd("250.00")})
-			w.class("Ask", err, pawl.ErrPending)
+			w.wantErr("Ask", err, pawl.ErrPending)
 		}
 	}
 	for _, namesake := range []pawl.Caller{
@@ -92,30 +92,30 @@ func TestOnlyTheExactNameGetsARole(t *testing.T) {
 	if list, _, err := w.desk.List(t.Context(), nina, approvals.Filter{}); err != nil || len(list) != 6 {
 		t.Errorf("Nina sees %d requests, with the error %v; want those of three tenants", len(list), err)
 	}
-	w.class("another tenant", second(w.desk.Get(t.Context(), nina, "of-c")), pawl.ErrNotFound)
+	w.wantErr("another tenant", errOf(w.desk.Get(t.Context(), nina, "of-c")), pawl.ErrNotFound)
 	r, err := w.desk.Get(t.Context(), nina, "of-b")
-	w.class("Get", err, nil)
+	w.wantErr("Get", err, nil)
 	if r, err = w.desk.Approve(t.Context(), nina, r.Seen, ""); err != nil || r.Status != "approved" ||
 		r.YourAnswer != "yes" {
 		t.Errorf("after Nina's yes: %+v, %v", r, err)
 	}
 
-	people := company()
+	people := testUsers()
 	people.List[2].AnswersFor = []string{"a", "c"}
 	w.setPeople(people)
-	w.class("a tenant that she has lost", second(w.desk.Get(t.Context(), nina, r.OperationID)), pawl.ErrNotFound)
+	w.wantErr("a tenant that she has lost", errOf(w.desk.Get(t.Context(), nina, r.OperationID)), pawl.ErrNotFound)
 	people.List[2].Tenant = "elsewhere"
 	w.setPeople(people)
 	nina.Tenant = "elsewhere"
-	w.class("an ID of two tenants", second(w.desk.Get(t.Context(), nina, "same")), pawl.ErrInvalid)
+	w.wantErr("an ID of two tenants", errOf(w.desk.Get(t.Context(), nina, "same")), pawl.ErrInvalid)
 }
 
 func TestListChangesNoOperation(t *testing.T) {
 	w := inMemory(t, approvals.Rule{Kind: "mail.send"})
 	request := pawl.Request{Under: pawl.Key("k"), Caller: pawl.Caller{Principal: "f3b1"}, Intent: usd("5.00")}
 	before, err := w.gate.Execute(t.Context(), request)
-	w.class("Execute", err, nil)
-	w.setPeople(company())
+	w.wantErr("Execute", err, nil)
+	w.setPeople(testUsers())
 	if after, err := w.gate.Execute(t.Context(), request); err != nil || after.ID != before.ID ||
 		len(w.billing.ran()) != 1 {
 		t.Errorf("the operation was %s, and is %s, with the error %v", before.ID, after.ID, err)
@@ -132,7 +132,7 @@ func TestInvalidUserDirectoryIsRejected(t *testing.T) {
 		"many tenants":    {List: []approvals.Person{{Name: "bob", AnswersFor: make([]string, 101)}}},
 		"NUL in a tenant": {List: []approvals.Person{{Name: "bob", AnswersFor: []string{"\x00"}}}},
 	} {
-		w.class(name, w.desk.SetPeople(people), pawl.ErrMisconfigured)
+		w.wantErr(name, w.desk.SetPeople(people), pawl.ErrMisconfigured)
 	}
 	w.setPeople(approvals.People{
 		List: []approvals.Person{{Name: "bob", OtherNames: []string{"Bob"}}, {Name: "bob", Tenant: "a"}},
@@ -140,14 +140,14 @@ func TestInvalidUserDirectoryIsRejected(t *testing.T) {
 }
 
 func TestVoidInvalidatesPendingApprovals(t *testing.T) { // [Q11]
-	onAll(t, func(w *world) {
-		w.setPeople(company())
+	onEachStore(t, func(w *world) {
+		w.setPeople(testUsers())
 		for id, amount := range map[string]string{"half": "900.00", "decided": "250.00", "carol's": "900.00"} {
 			w.ask(id, usd(amount))
 		}
-		w.class("Approve", w.approve(pawl.Caller{Principal: "f3b1"}, "half"), nil)
-		w.class("Approve", w.approve(bob, "decided"), nil)
-		w.class("Approve", w.approve(carol, "carol's"), nil)
+		w.wantErr("Approve", w.approve(pawl.Caller{Principal: "f3b1"}, "half"), nil)
+		w.wantErr("Approve", w.approve(bob, "decided"), nil)
+		w.wantErr("Approve", w.approve(carol, "carol's"), nil)
 
 		nina := pawl.Caller{Principal: "nina"}
 		list, err := w.desk.Void(w.Context(), nina, "bob", "left")
@@ -161,16 +161,16 @@ func TestVoidInvalidatesPendingApprovals(t *testing.T) { // [Q11]
 			w.Errorf("the second Void returns %+v, %v", list, err)
 		}
 
-		w.class("Approve", w.approve(carol, "half"), nil)
+		w.wantErr("Approve", w.approve(carol, "half"), nil)
 		events := w.wantStatus("half", "waiting", "carol").Events
 		if len(events) != 4 || events[1].Effect != "is void" || events[2].Source != "nina" ||
 			events[2].Reason != "the yes of f3b1 is void: left" {
 			w.Errorf("the record is %+v", events)
 		}
-		w.class("a person in his place", w.approve(pawl.Caller{Principal: "dora", Scopes: bob.Scopes}, "half"), nil)
+		w.wantErr("a person in his place", w.approve(pawl.Caller{Principal: "dora", Scopes: bob.Scopes}, "half"), nil)
 		w.wantStatus("half", "approved", "carol", "dora")
 		_, err = w.desk.Void(w.Context(), nina, "", "")
-		w.class("no name", err, pawl.ErrInvalid)
+		w.wantErr("no name", err, pawl.ErrInvalid)
 	})
 }
 
@@ -178,10 +178,10 @@ func TestVoidOutlastsAChangeOfRules(t *testing.T) { // [Q11]
 	two, three := approvals.Rule{Kind: "credit.create", People: 2}, approvals.Rule{Kind: "credit.create", People: 3}
 	w := inMemory(t, two)
 	w.ask("t-1", usd("900.00"))
-	w.class("Approve", w.approve(bob, "t-1"), nil)
+	w.wantErr("Approve", w.approve(bob, "t-1"), nil)
 	_, err := w.newDesk(three).Void(t.Context(), eve, "bob", "") // under this rule, his approval doesn't count anyway
-	w.class("Void", err, nil)
-	w.class("Approve", w.approve(carol, "t-1"), nil)
+	w.wantErr("Void", err, nil)
+	w.wantErr("Approve", w.approve(carol, "t-1"), nil)
 	w.wantStatus("t-1", "waiting", "carol")
 }
 
@@ -193,11 +193,11 @@ func TestOnlyAsker(t *testing.T) { // [Q3]
 	for _, other := range []pawl.Caller{
 		bob, {Principal: "Alice"}, {Principal: "alice", IdentityProvider: "x"}, signedIn,
 	} {
-		w.class("a yes of "+other.Principal, second(w.desk.Approve(t.Context(), other, id, "")), pawl.ErrRefused)
-		w.class("a look of "+other.Principal, second(w.desk.Get(t.Context(), other, id)), pawl.ErrNotFound)
+		w.wantErr("a yes of "+other.Principal, errOf(w.desk.Approve(t.Context(), other, id, "")), pawl.ErrRefused)
+		w.wantErr("a look of "+other.Principal, errOf(w.desk.Get(t.Context(), other, id)), pawl.ErrNotFound)
 	}
-	w.setPeople(company())
-	w.class("Alice under her address", w.approve(signedIn, "t-1"), nil)
+	w.setPeople(testUsers())
+	w.wantErr("Alice under her address", w.approve(signedIn, "t-1"), nil)
 	if r := w.wantStatus("t-1", "approved", "alice@example.com"); !r.Events[1].Own ||
 		r.Rule != "credit.create: only the asker" {
 		t.Errorf("the record is %+v", r)
@@ -206,14 +206,14 @@ func TestOnlyAsker(t *testing.T) { // [Q3]
 
 func TestRecordOutlastsTheList(t *testing.T) { // [Q3, Q11]
 	w := inMemory(t)
-	w.setPeople(company())
+	w.setPeople(testUsers())
 	w.ask("t-1", usd("900.00"))
-	w.class("Bob by his sub", w.approve(pawl.Caller{Principal: "f3b1"}, "t-1"), nil)
+	w.wantErr("Bob by his sub", w.approve(pawl.Caller{Principal: "f3b1"}, "t-1"), nil)
 	w.setPeople(approvals.People{})
 	if r := w.list(bob)["t-1"]; r.Seen != "" {
 		t.Errorf("Bob can answer again under his other name: %+v", r)
 	}
 	_, err := w.desk.Void(t.Context(), eve, "bob", "")
-	w.class("Void", err, nil)
+	w.wantErr("Void", err, nil)
 	w.wantStatus("t-1", "waiting")
 }

@@ -14,24 +14,24 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
-func twoADay() approvals.Rule {
+func quotaRule() approvals.Rule {
 	return approvals.Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true, PerDay: 2}
 }
 
 func (w *world) askSmall(id string, want error) error {
 	w.Helper()
 	_, err := w.ask(id, usd("5.00"))
-	w.class(id, err, want)
+	w.wantErr(id, err, want)
 	return err
 }
 
 func TestCountPerDay(t *testing.T) { // [Q12]
-	w := inMemory(t, twoADay(), approvals.Rule{Kind: "credit.create", Role: "lead", AnswerWithin: 30 * time.Hour})
+	w := inMemory(t, quotaRule(), approvals.Rule{Kind: "credit.create", Role: "lead", AnswerWithin: 30 * time.Hour})
 	w.askSmall("first", nil)
 	w.askSmall("first", nil)
 	w.pass(12 * time.Hour)
 	w.askSmall("second", nil)
-	w.class("Withdraw", second(w.desk.Withdraw(t.Context(), alice, "second", "")), nil)
+	w.wantErr("Withdraw", errOf(w.desk.Withdraw(t.Context(), alice, "second", "")), nil)
 	w.askSmall("third", pawl.ErrPending)
 	w.askSmall("expires", pawl.ErrPending)
 
@@ -39,7 +39,7 @@ func TestCountPerDay(t *testing.T) { // [Q12]
 	w.askSmall("third", pawl.ErrPending) // although a quota slot is available now
 	w.askSmall("fourth", nil)
 	w.askSmall("fifth", pawl.ErrPending)
-	w.class("Approve", w.approve(bob, "third"), nil)
+	w.wantErr("Approve", w.approve(bob, "third"), nil)
 	w.askSmall("third", nil)
 
 	w.pass(48 * time.Hour)
@@ -49,20 +49,20 @@ func TestCountPerDay(t *testing.T) { // [Q12]
 }
 
 func TestExhaustedQuotaRejectsWithoutFallbackRule(t *testing.T) { // [Q12]
-	w := inMemory(t, twoADay())
+	w := inMemory(t, quotaRule())
 	w.askSmall("first", nil)
 	w.askSmall("second", nil)
 	if err := w.askSmall("third", pawl.ErrRefused); driver.ReasonOf(err) != "per_day" {
 		t.Errorf("the reason is %s", driver.ReasonOf(err))
 	}
-	w.class("the refused request", second(w.desk.Get(t.Context(), alice, "third")), pawl.ErrNotFound)
+	w.wantErr("the refused request", errOf(w.desk.Get(t.Context(), alice, "third")), pawl.ErrNotFound)
 	w.pass(25 * time.Hour)
 	w.askSmall("third", nil)
 }
 
 func TestCountOfManyAtOnce(t *testing.T) { // [Q12]
-	onAll(t, func(w *world) {
-		rule := twoADay()
+	onEachStore(t, func(w *world) {
+		rule := quotaRule()
 		rule.PerDay = 10
 		w.desk = w.newDesk(rule)
 		var approved atomic.Int64
@@ -91,14 +91,14 @@ func TestCountOfManyAtOnce(t *testing.T) { // [Q12]
 func TestListedTenantsHaveSeparateQuotas(t *testing.T) { // [Q12]
 	w := inMemory(t)
 	w.gate = w.gate.Within(pawl.Limits{Tenants: []string{"a", "b"}})
-	w.desk = w.newDesk(twoADay())
+	w.desk = w.newDesk(quotaRule())
 	for _, tenant := range []string{"a", "b"} {
 		for i, want := range []error{nil, nil, pawl.ErrRefused} {
 			asker := pawl.Caller{Principal: "agent", Tenant: tenant}
 			_, err := w.desk.Ask(t.Context(), approvals.Request{
 				ID: fmt.Sprint("t-", i), For: asker, Intent: usd("5.00"),
 			})
-			w.class(fmt.Sprint(tenant, i), err, want)
+			w.wantErr(fmt.Sprint(tenant, i), err, want)
 		}
 	}
 }
@@ -109,15 +109,15 @@ func TestInvalidQuotaAndRequesterOnlyRulesAreRejected(t *testing.T) {
 		"a count with people":          {{PerDay: 5}},
 		"a negative count":             {{Free: true, PerDay: -1}},
 		"too large a count":            {{Free: true, PerDay: 10_001}},
-		"no count for larger amounts":  {twoADay(), {Free: true}},
-		"more for larger amounts":      {twoADay(), {Free: true, PerDay: 3}},
+		"no count for larger amounts":  {quotaRule(), {Free: true}},
+		"more for larger amounts":      {quotaRule(), {Free: true, PerDay: 3}},
 		"a free rule for the asker":    {{Free: true, OnlyAsker: true}},
 		"two askers":                   {{OnlyAsker: true, People: 2}},
 		"the asker for larger amounts": {{UpTo: "5"}, {OnlyAsker: true}},
 		"anyone for larger amounts":    {{UpTo: "5", OnlyAsker: true}, {SelfApproval: true}},
 	} {
 		_, err := approvals.New(t.Context(), w.gate, credits(rules...)...)
-		w.class(name, err, pawl.ErrMisconfigured)
+		w.wantErr(name, err, pawl.ErrMisconfigured)
 	}
-	w.newDesk(credits(twoADay(), approvals.Rule{UpTo: "50.00 USD", OnlyAsker: true}, approvals.Rule{})...)
+	w.newDesk(credits(quotaRule(), approvals.Rule{UpTo: "50.00 USD", OnlyAsker: true}, approvals.Rule{})...)
 }

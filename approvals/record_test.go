@@ -27,15 +27,15 @@ func (w *world) wantEvents(events []admin.Event, want string) {
 func TestHistoryKeepsEarlierAnswers(t *testing.T) { // [Q7, Q8]
 	w := inMemory(t)
 	w.ask("ticket-1", usd("900.00"))
-	w.class("Approve", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("Approve", w.approve(bob, "ticket-1"), nil)
 	w.pass(24 * time.Hour)
 	w.wantEvents(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; expired")
 	w.ask("ticket-1", usd("900.00"))
-	w.class("Approve", w.approve(carol, "ticket-1"), nil)
-	w.class("Approve", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("Approve", w.approve(carol, "ticket-1"), nil)
+	w.wantErr("Approve", w.approve(bob, "ticket-1"), nil)
 	op, _ := w.execute("ticket-1", alice)
 	_, events, err := admin.History(t.Context(), w.store, op.ID)
-	w.class("History", err, nil)
+	w.wantErr("History", err, nil)
 	w.wantEvents(events, "asked alice; answered bob yes no longer counts; expired; "+
 		"asked alice; answered carol yes; answered bob yes; approved carol, bob; admitted; succeeded")
 }
@@ -44,7 +44,7 @@ func TestSelfApproval(t *testing.T) { // [Q3]
 	w := inMemory(t, approvals.Rule{Kind: "credit.create", SelfApproval: true})
 	for id, by := range map[string]pawl.Caller{"alice (own request)": alice, "bob": bob} {
 		w.ask(id, usd("900.00"))
-		w.class("Approve", w.approve(by, id), nil)
+		w.wantErr("Approve", w.approve(by, id), nil)
 		op, _ := w.execute(id, alice)
 		if o, events, err := admin.History(t.Context(), w.store, op.ID); err != nil || o.ApprovedBy != id ||
 			events[1].Own != (id != "bob") {
@@ -56,42 +56,42 @@ func TestSelfApproval(t *testing.T) { // [Q3]
 func TestApproverCanDenyAfterApproving(t *testing.T) {
 	w := inMemory(t)
 	w.ask("ticket-1", usd("900.00"))
-	w.class("Approve", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("Approve", w.approve(bob, "ticket-1"), nil)
 	id := w.list(bob)["ticket-1"].OperationID
-	w.class("Deny without a look", second(w.desk.Deny(t.Context(), carol, id, "")), pawl.ErrExpired)
+	w.wantErr("Deny without a look", errOf(w.desk.Deny(t.Context(), carol, id, "")), pawl.ErrExpired)
 	for range 2 {
-		w.class("Deny", second(w.desk.Deny(t.Context(), bob, id, "wrong account")), nil)
+		w.wantErr("Deny", errOf(w.desk.Deny(t.Context(), bob, id, "wrong account")), nil)
 	}
-	w.class("Approve again", second(w.desk.Approve(t.Context(), bob, id, "")), pawl.ErrRefused)
+	w.wantErr("Approve again", errOf(w.desk.Approve(t.Context(), bob, id, "")), pawl.ErrRefused)
 	w.wantEvents(w.list(alice)["ticket-1"].Events, "asked alice; answered bob yes; answered bob no")
 }
 
 func TestWithdrawAndErase(t *testing.T) {
-	onAll(t, func(w *world) {
+	onEachStore(t, func(w *world) {
 		ctx := w.Context()
 		for _, id := range []string{"withdrawn", "expired"} {
 			w.ask(id, usd("250.00"))
-			w.class("Erase while it waits", admin.Erase(ctx, w.store, w.list(alice)[id].OperationID), pawl.ErrRefused)
+			w.wantErr("Erase while it waits", admin.Erase(ctx, w.store, w.list(alice)[id].OperationID), pawl.ErrRefused)
 		}
-		w.class("Approve", w.approve(bob, "withdrawn"), nil)
-		w.class("Withdraw another's", second(w.desk.Withdraw(ctx, bob, "withdrawn", "")), pawl.ErrRefused)
-		w.class("Withdraw a hidden one", second(w.desk.Withdraw(ctx, eve, "withdrawn", "")), pawl.ErrNotFound)
+		w.wantErr("Approve", w.approve(bob, "withdrawn"), nil)
+		w.wantErr("Withdraw another's", errOf(w.desk.Withdraw(ctx, bob, "withdrawn", "")), pawl.ErrRefused)
+		w.wantErr("Withdraw a hidden one", errOf(w.desk.Withdraw(ctx, eve, "withdrawn", "")), pawl.ErrNotFound)
 		for range 2 {
-			w.class("Withdraw", second(w.desk.Withdraw(ctx, alice, "withdrawn", "the parcel arrived")), nil)
+			w.wantErr("Withdraw", errOf(w.desk.Withdraw(ctx, alice, "withdrawn", "the parcel arrived")), nil)
 		}
 		_, err := w.execute("withdrawn", alice)
-		w.class("Execute", err, pawl.ErrRefused)
-		w.class("InvalidateGrants", admin.InvalidateGrants(ctx, w.store), nil)
+		w.wantErr("Execute", err, pawl.ErrRefused)
+		w.wantErr("InvalidateGrants", admin.InvalidateGrants(ctx, w.store), nil)
 		for _, id := range []string{"withdrawn", "expired"} {
 			r, _ := w.desk.Get(ctx, bob, id)
-			w.class("Erase", admin.Erase(ctx, w.store, r.OperationID), nil)
+			w.wantErr("Erase", admin.Erase(ctx, w.store, r.OperationID), nil)
 			if left := fmt.Sprint(admin.History(ctx, w.store, r.OperationID)); r.Status != id ||
 				strings.Contains(left, "alice") || strings.Contains(left, "parcel") {
 				w.Errorf("%s was %s, and this is left: %s", id, r.Status, left)
 			}
-			w.class("Get", second(w.desk.Get(ctx, alice, id)), pawl.ErrNotFound)
+			w.wantErr("Get", errOf(w.desk.Get(ctx, alice, id)), pawl.ErrNotFound)
 			_, err = w.ask(id, usd("250.00"))
-			w.class("Ask", err, pawl.ErrRefused)
+			w.wantErr("Ask", err, pawl.ErrRefused)
 		}
 	})
 }
@@ -101,7 +101,7 @@ func TestRequesterLimitsAreEnforced(t *testing.T) { // [Q10]
 	ask := func(id string, want error) {
 		t.Helper()
 		_, err := w.ask(id, usd("250.00"))
-		w.class("Ask for "+id, err, want)
+		w.wantErr("Ask for "+id, err, want)
 	}
 	ask("old", pawl.ErrPending)
 	for range 50 {
@@ -134,7 +134,7 @@ func TestListPaginatesPendingRequestsFirst(t *testing.T) {
 		var got []string
 		for more := true; more; more = f.Cursor != "" {
 			page, next, err := w.desk.List(t.Context(), bob, f)
-			w.class("List", err, nil)
+			w.wantErr("List", err, nil)
 			for _, r := range page {
 				got = append(got, r.ID)
 			}
@@ -158,20 +158,20 @@ func TestRuleReadsCustomFieldsAndCents(t *testing.T) { // [Q7]
 	} {
 		intent, _ := pawl.NewIntent("refund", []byte(`{"unit":"usd","sum":`+sum+`}`))
 		_, err := w.desk.Ask(t.Context(), approvals.Request{ID: sum, For: alice, Intent: intent})
-		w.class(sum, err, want)
+		w.wantErr(sum, err, want)
 	}
 }
 
 func TestGrantFromBeforeTheRule(t *testing.T) { // [Q5]
 	w := inMemory(t, approvals.Rule{Kind: "mail.send"})
 	_, err := w.gate.Issue(t.Context(), pawl.Approval{ID: "ticket-1", By: "alice", For: alice, Intent: usd("250.00")})
-	w.class("Issue", err, nil)
-	w.desk = w.newDesk(usual()...)
+	w.wantErr("Issue", err, nil)
+	w.desk = w.newDesk(defaultRules()...)
 	_, err = w.execute("ticket-1", alice)
-	w.class("Execute", err, pawl.ErrRefused)
+	w.wantErr("Execute", err, pawl.ErrRefused)
 	_, err = w.ask("ticket-1", usd("250.00"))
-	w.class("Ask", err, pawl.ErrPending)
-	w.class("Approve", w.approve(bob, "ticket-1"), nil)
+	w.wantErr("Ask", err, pawl.ErrPending)
+	w.wantErr("Approve", w.approve(bob, "ticket-1"), nil)
 	_, err = w.execute("ticket-1", alice)
-	w.class("Execute", err, nil)
+	w.wantErr("Execute", err, nil)
 }

@@ -47,7 +47,7 @@ func TestReviewSaysWhatTheRulesRead(t *testing.T) {
 func TestReviewSaysWhoCanDoWhat(t *testing.T) {
 	w := inMemory(t)
 	lead := []string{"lead"}
-	w.class("SetPeople", w.desk.SetPeople(approvals.People{List: []approvals.Person{
+	w.wantErr("SetPeople", w.desk.SetPeople(approvals.People{List: []approvals.Person{
 		{Name: "alice", Roles: lead},
 		{Name: "robert", OtherNames: []string{"bob"}, Roles: lead},
 		{Name: "carol", DisplayName: "Carol Diaz", Roles: lead},
@@ -71,7 +71,7 @@ func TestReviewSaysWhoCanDoWhat(t *testing.T) {
 	w.answers(bob, "t-1", true)
 	check(bob, "1 more person with the role lead", "carol erin", "deny")
 	check(alice, "1 more person with the role lead", "carol erin", "withdraw")
-	w.class("taking the yes back", second(w.desk.Deny(w.Context(), bob, w.get(bob, "t-1").OperationID, "")), nil)
+	w.wantErr("taking the yes back", errOf(w.desk.Deny(w.Context(), bob, w.get(bob, "t-1").OperationID, "")), nil)
 	check(bob, "", "", "")
 	check(alice, "", "", "")
 }

@@ -57,7 +57,7 @@ func ratios(b *testing.B, title string, passes int, base, subject *bench.Subject
 		for range passes {
 			must.Succeed(b, bench.Pass(b.Context(), []*bench.Subject{base, subject}, results, n, 60*time.Millisecond))
 		}
-		median, low, high := against(results[1], results[0])
+		median, low, high := compareRates(results[1], results[0])
 		row += fmt.Sprintf(" **%.2f** (%.2f–%.2f) |", median, low, high)
 	}
 	progress("%s", row)
@@ -68,7 +68,7 @@ func ratios(b *testing.B, title string, passes int, base, subject *bench.Subject
 func onEngine(b *testing.B, server *pgtest.Server, engine string, tables bool) *bench.Pawl {
 	if engine == "SQLite" {
 		s, err := sqlitestore.Open(b.Context(), filepath.Join(onDisk(b), "pawl.db"), nil)
-		return on(b, s, err)
+		return newGate(b, s, err)
 	}
 	dsn := server.Database(b)
 	if !tables {

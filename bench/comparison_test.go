@@ -64,10 +64,10 @@ func transactions() []system {
 }
 
 func (s system) subject(tb testing.TB, server *pgtest.Server) *bench.Subject {
-	return named(s.name, s.open(tb, database(tb, server)))
+	return withName(s.name, s.open(tb, database(tb, server)))
 }
 
-func named(name string, s *bench.Subject) *bench.Subject {
+func withName(name string, s *bench.Subject) *bench.Subject {
 	s.Name = name
 	return s
 }
@@ -80,11 +80,11 @@ func database(tb testing.TB, server *pgtest.Server) string {
 func onPostgres(tb testing.TB, dsn string, o pgstore.Options) *bench.Pawl {
 	o.Logger = bench.Warnings()
 	s, err := pgstore.Open(tb.Context(), dsn, &o)
-	return on(tb, s, err)
+	return newGate(tb, s, err)
 }
 
-// on returns a gate on a store that was just opened.
-func on(tb testing.TB, s driver.Store, err error) *bench.Pawl {
+// newGate returns a gate on a store that was just opened.
+func newGate(tb testing.TB, s driver.Store, err error) *bench.Pawl {
 	tb.Helper()
 	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })
@@ -151,9 +151,9 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 	again.subjects = append(again.subjects, repeats(refused, "Pawl, a retried rejection"), refused)
 
 	file, err := sqlitestore.Open(tb.Context(), filepath.Join(onDisk(tb), "pawl.db"), nil)
-	sqlite := on(tb, file, err)
+	sqlite := newGate(tb, file, err)
 	none, err := memstore.New(nil)
-	memory := on(tb, none, err)
+	memory := newGate(tb, none, err)
 	return []*group{
 		whole, sameTransaction(tb, server), again, ways(tb, server),
 		{title: "SQLite", subjects: []*bench.Subject{twoStatementsOnSQLite(tb), sqlite.Keyed(), sqlite.Granted(), repeats(sqlite.Keyed(), "Pawl, a retry"), sqlite.Rejected()}},

@@ -99,7 +99,7 @@ func distant(tb testing.TB, server *pgtest.Server) *group {
 	for _, system := range systems() {
 		if slices.Contains(peers, system.name) {
 			g.subjects = append(g.subjects,
-				named(system.name, system.open(tb, pgtest.With(database(tb, server), "", link))))
+				withName(system.name, system.open(tb, pgtest.With(database(tb, server), "", link))))
 		}
 	}
 	near := server.Database(tb)

@@ -33,7 +33,7 @@ func compare(b *testing.B, passes int, subjects ...*bench.Subject) []string {
 
 // keyed returns operations in a new store.
 func keyed(b *testing.B, dsn, name string, o pgstore.Options) *bench.Subject {
-	return named(name, onPostgres(b, dsn, o).Keyed())
+	return withName(name, onPostgres(b, dsn, o).Keyed())
 }
 
 // rows compares stores of different sizes.

@@ -26,7 +26,7 @@ func startCounted(tb testing.TB) *pgtest.Server {
 	if _, err := exec.LookPath("valgrind"); err != nil {
 		tb.Skip("valgrind isn't in PATH")
 	}
-	server := pgtest.Start(tb, pgtest.Newest(tb), map[string]string{"autovacuum": "off"})
+	server := pgtest.Start(tb, pgtest.NewestVersion(tb), map[string]string{"autovacuum": "off"})
 	server.RestartUnder(tb,
 		"valgrind", "--tool=callgrind", "--vgdb=no", "--callgrind-out-file=count.%p", "--zero-before=pg_sleep")
 	return server
@@ -43,10 +43,10 @@ func instructions(tb testing.TB, server *pgtest.Server, pooled bool, subject fun
 	if pooled {
 		dsn = server.Pooler(tb, dsn, "default_pool_size = 1")
 	}
-	store, err := pgstore.Open(ctx, dsn, &pgstore.Options{Logger: silent()})
+	store, err := pgstore.Open(ctx, dsn, &pgstore.Options{Logger: nopLogger()})
 	must.Succeed(tb, err)
 	defer store.Close()
-	p, err := bench.NewWith(ctx, store, &pawl.Config{Logger: silent(), Passive: true}) // recovery would count too
+	p, err := bench.NewWith(ctx, store, &pawl.Config{Logger: nopLogger(), Passive: true}) // recovery would count too
 	must.Succeed(tb, err)
 	defer p.Close()
 

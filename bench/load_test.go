@@ -62,7 +62,7 @@ func newLoad(tb testing.TB, store driver.Store) *load {
 	}
 	var err error
 	l.gate, err = pawl.New(tb.Context(), store,
-		&pawl.Config{Logger: silent(), OnEvent: onEvent}, pawl.Handle(immediate{}))
+		&pawl.Config{Logger: nopLogger(), OnEvent: onEvent}, pawl.Handle(immediate{}))
 	must.Succeed(tb, err)
 	return l
 }
@@ -270,8 +270,8 @@ func (s *slowMemory) Report(ctx context.Context, r driver.Report) (bool, error) 
 	return s.Store.Report(ctx, r)
 }
 
-// narrowLink returns an address that leads to a server. All of its connections together send 500 kB a second there.
-func narrowLink(tb testing.TB, network, address, server string) string {
+// throttledLink returns an address that leads to a server. All of its connections together send 500 kB a second there.
+func throttledLink(tb testing.TB, network, address, server string) string {
 	const perByte = time.Second / 500_000
 	listener, err := new(net.ListenConfig).Listen(tb.Context(), network, address)
 	must.Succeed(tb, err)

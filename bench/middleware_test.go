@@ -45,8 +45,8 @@ func BenchmarkMiddleware(b *testing.B) {
 	server := start(b)
 	dsn := database(b, server)
 	g := &group{title: "HTTP middleware", subjects: []*bench.Subject{
-		named("Fiber's middleware, a lock in PostgreSQL", fiberMiddleware(b, dsn, &advisoryLocks{db: connect(b, dsn)})),
-		named("Pawl's middleware", pawlMiddleware(b, database(b, server))),
+		withName("Fiber's middleware, a lock in PostgreSQL", fiberMiddleware(b, dsn, &advisoryLocks{db: connect(b, dsn)})),
+		withName("Pawl's middleware", pawlMiddleware(b, database(b, server))),
 	}}
 	for range 5 {
 		g.measure(b, 5, 200*time.Millisecond)

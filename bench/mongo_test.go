@@ -23,20 +23,20 @@ func BenchmarkMongoDB(b *testing.B) {
 }
 
 func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
-	lab := mongotest.Lab{TB: b, Folder: onDisk(b)}
+	lab := mongotest.Launcher{TB: b, Folder: onDisk(b)}
 	set := lab.Set("set", members)
 	uri := "mongodb://" + mongotest.Hosts(set.Members...) + "/bench"
 	db := lab.Connect(uri + "?w=majority&journal=true&retryWrites=false").Database("bench")
 	store, err := mongostore.Open(b.Context(), uri, &mongostore.Options{Logger: bench.Warnings()})
 	g := &group{
 		title:    fmt.Sprint("mongodb ", members),
-		subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), on(b, store, err).Keyed()},
+		subjects: []*bench.Subject{insertAndUpdate(db.Collection("byhand")), newGate(b, store, err).Keyed()},
 	}
 	g.measure(b, passes, slice)
 	if write(b, g.title, g.table()...); members > 1 {
 		return
 	}
-	set.Whole().Insist(`{"fsync": 1}`)
+	set.AwaitHealthy().RetryCommand(`{"fsync": 1}`)
 	var size struct{ Count, Size, StorageSize, TotalIndexSize int }
 	must.Succeed(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
 	write(b, "mongodb size", fmt.Sprintf(

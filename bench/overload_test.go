@@ -52,8 +52,8 @@ func targets() []target {
 	}
 }
 
-// silent is the logger of stores and gates. A line for each refusal would measure the terminal.
-func silent() *slog.Logger { return slog.New(slog.DiscardHandler) }
+// nopLogger is the logger of stores and gates. A line for each refusal would measure the terminal.
+func nopLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func openSlowMemory() (driver.Store, error) {
 	store, err := memstore.New(nil)
@@ -62,7 +62,7 @@ func openSlowMemory() (driver.Store, error) {
 
 func openSQLite(tb testing.TB, limited bool) (driver.Store, error) {
 	path := filepath.Join(onDisk(tb), "pawl.db")
-	store, err := sqlitestore.Open(tb.Context(), path, &sqlitestore.Options{Logger: silent()})
+	store, err := sqlitestore.Open(tb.Context(), path, &sqlitestore.Options{Logger: nopLogger()})
 	if err == nil && limited {
 		shareWriteLock(tb, path)
 	}
@@ -75,20 +75,20 @@ func openPostgres(tb testing.TB, limited bool) (driver.Store, error) {
 	dsn := server.Database(tb)
 	if limited {
 		folder := onDisk(tb)
-		narrowLink(tb, "unix", filepath.Join(folder, socket), filepath.Join(socketDir(tb, server), socket))
+		throttledLink(tb, "unix", filepath.Join(folder, socket), filepath.Join(socketDir(tb, server), socket))
 		dsn = pgtest.With(dsn, "", "host="+folder)
 	}
-	return pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: silent()})
+	return pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: nopLogger()})
 }
 
 func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
-	lab := mongotest.Lab{TB: tb, Folder: onDisk(tb)}
+	lab := mongotest.Launcher{TB: tb, Folder: onDisk(tb)}
 	address := lab.Set("set", 1).Members[0].Address
 	if limited {
-		address = narrowLink(tb, "tcp", "127.0.0.1:0", address)
+		address = throttledLink(tb, "tcp", "127.0.0.1:0", address)
 	}
 	uri := "mongodb://" + address + "/bench?directConnection=true"
-	return mongostore.Open(tb.Context(), uri, &mongostore.Options{Logger: silent()})
+	return mongostore.Open(tb.Context(), uri, &mongostore.Options{Logger: nopLogger()})
 }
 
 // load returns callers on a new store, and a function that closes it.
@@ -102,8 +102,8 @@ func (t target) load(tb testing.TB) (*load, func()) {
 	}
 }
 
-// overloaded is what one target did.
-type overloaded struct {
+// overloadResult is what one target did.
+type overloadResult struct {
 	capacity                 float64 // operations per second
 	offered, finished        float64 // per second, during the overload
 	refused, failed          float64 // shares of the offered requests
@@ -114,7 +114,7 @@ type overloaded struct {
 
 // overload compares two runs of the same length. Each has a new store, because a larger store is slower, and the memory
 // store's rows count toward the process's memory.
-func (t target) overload(tb testing.TB, s schedule) (o overloaded) {
+func (t target) overload(tb testing.TB, s schedule) (o overloadResult) {
 	l, done := t.load(tb)
 	o.normalMemory = peakMemory(func() {
 		o.capacity = l.saturate(s.run)
@@ -166,7 +166,7 @@ func unfinished(tb testing.TB, store driver.Store) (n int) {
 	}
 }
 
-func (o overloaded) row(name string, s schedule) string {
+func (o overloadResult) row(name string, s schedule) string {
 	offered := fmt.Sprintf("%.1f", o.offered/o.capacity)
 	if o.offered < 0.95*overloadFactor*o.capacity {
 		offered += ", the most that the CPUs allowed"

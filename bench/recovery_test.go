@@ -40,7 +40,7 @@ func stalled(tb testing.TB, server *pgtest.Server, count int) []string {
 	}
 	reference()
 	start := time.Now()
-	p := on(tb, s, nil) // starts recovery
+	p := newGate(tb, s, nil) // starts recovery
 	for p.Calls() < count {
 		if !wait.Sleep(tb.Context(), 10*time.Millisecond) || time.Since(start) > 10*time.Minute {
 			tb.Fatalf("recovery finished only %d operations", p.Calls())

@@ -96,7 +96,7 @@ func compared(results []bench.Result, i int) string {
 	if i == 0 {
 		return "**1**"
 	}
-	ratio, low, high := against(results[i], results[0])
+	ratio, low, high := compareRates(results[i], results[0])
 	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", ratio, low, high)
 }
 
@@ -104,8 +104,8 @@ func milliseconds(r bench.Result, share float64) float64 {
 	return bench.Quantile(r.Took, share).Seconds() * 1000
 }
 
-// against compares the rates of adjacent slices. It returns the median ratio and its 95% confidence interval.
-func against(a, b bench.Result) (median, low, high float64) {
+// compareRates compares the rates of adjacent slices. It returns the median ratio and its 95% confidence interval.
+func compareRates(a, b bench.Result) (median, low, high float64) {
 	ratios := make([]float64, len(a.Rates))
 	for i := range ratios {
 		ratios[i] = a.Rates[i] / b.Rates[i]
@@ -122,7 +122,7 @@ func costs(tb testing.TB, server *pgtest.Server) []string {
 	db := connect(tb, server.DSN("postgres", "postgres"))
 	for _, system := range append(systems(), transactions()...) {
 		progress("counting: %s", system.name)
-		w := newWire(tb, socketDir(tb, server))
+		w := newCountingProxy(tb, socketDir(tb, server))
 		s := system.open(tb, pgtest.With(server.Database(tb), "", "host="+w.dir))
 		if s.Prepare != nil {
 			must.Succeed(tb, s.Prepare(tb.Context(), 0, 2*count))

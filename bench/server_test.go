@@ -21,7 +21,7 @@ import (
 func start(tb testing.TB) *pgtest.Server {
 	tb.Helper()
 	disk := onDisk(tb)
-	s := pgtest.Start(tb, pgtest.Newest(tb), map[string]string{
+	s := pgtest.Start(tb, pgtest.NewestVersion(tb), map[string]string{
 		"shared_buffers": "2GB", "max_wal_size": "8GB", "min_wal_size": "2GB", "max_connections": "1200",
 	})
 	s.Stop(tb)
@@ -54,16 +54,16 @@ func onDisk(tb testing.TB) string {
 	return dir
 }
 
-// wire is a proxy to the server that counts round trips: how often a client waits for a response.
-type wire struct {
+// countingProxy is a proxy to the server that counts round trips: how often a client waits for a response.
+type countingProxy struct {
 	dir   string // with its socket
 	trips atomic.Int64
 }
 
-func newWire(tb testing.TB, server string) *wire {
+func newCountingProxy(tb testing.TB, server string) *countingProxy {
 	tb.Helper()
 	const socket = ".s.PGSQL.5432"
-	w := &wire{dir: onDisk(tb)}
+	w := &countingProxy{dir: onDisk(tb)}
 	listener, err := new(net.ListenConfig).Listen(tb.Context(), "unix", filepath.Join(w.dir, socket))
 	must.Succeed(tb, err)
 	var running sync.WaitGroup

@@ -30,8 +30,8 @@ func inSQLTransaction(tb testing.TB, dsn string) *bench.Subject {
 
 func transactionTypes(tb testing.TB, server *pgtest.Server) *group {
 	return &group{title: "ExecuteTx with pgx and with database/sql", subjects: []*bench.Subject{
-		named("`pgx.Tx`", inTransaction(tb, database(tb, server))),
-		named("`*sql.Tx`", inSQLTransaction(tb, database(tb, server))),
+		withName("`pgx.Tx`", inTransaction(tb, database(tb, server))),
+		withName("`*sql.Tx`", inSQLTransaction(tb, database(tb, server))),
 	}}
 }
 

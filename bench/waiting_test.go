@@ -133,8 +133,8 @@ func askingGroup(tb testing.TB, server *pgtest.Server) *group {
 	pooled := server.Pooler(tb, server.Database(tb), "default_pool_size = 64") + "&pool_max_conns=64"
 	return &group{subjects: []*bench.Subject{
 		dbosMessages(tb, database(tb, server)),
-		named("Pawl", askAnswerRun(tb, database(tb, server))),
-		named("Pawl, behind PgBouncer", askAnswerRun(tb, pooled)),
+		withName("Pawl", askAnswerRun(tb, database(tb, server))),
+		withName("Pawl, behind PgBouncer", askAnswerRun(tb, pooled)),
 	}}
 }
 
@@ -167,8 +167,8 @@ func publish(b *testing.B, name string, lines []string) {
 // askFunc requests approval from an instance.
 type askFunc func(context.Context, approvals.Request) (pawl.Grant, error)
 
-// wayToAsk is a row of BenchmarkWaiters.
-type wayToAsk struct {
+// waitMethod is a row of BenchmarkWaiters.
+type waitMethod struct {
 	name   string
 	pooled bool
 	period time.Duration // how long requesters keep arriving, and then how long round trips are counted
@@ -181,12 +181,12 @@ type onlyApprover struct {
 	driver.Approver
 }
 
-func waysToAsk() []wayToAsk {
+func waitMethods() []waitMethod {
 	library := func(tb testing.TB, s *pgstore.Store) askFunc { return newApprovalInstance(tb, s).desk.Ask }
 	unshared := func(tb testing.TB, s *pgstore.Store) askFunc {
 		return newApprovalInstance(tb, onlyApprover{Store: s, Approver: s}).desk.Ask
 	}
-	return []wayToAsk{
+	return []waitMethod{
 		{name: "The library", period: 3 * time.Second, open: library},
 		{name: "The library, behind PgBouncer", pooled: true, period: 3 * time.Second, open: library},
 		{name: "The Go client, over HTTP", period: 25 * time.Second, open: overHTTP}, // so that each long poll is renewed once
@@ -212,7 +212,7 @@ func overHTTP(tb testing.TB, s *pgstore.Store) askFunc {
 
 // measure sends requesters to two instances, counts the round trips of both while all requesters wait, and then
 // approves some requests on a third instance.
-func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, answers int) string {
+func (way waitMethod) measure(tb testing.TB, server *pgtest.Server, requesters, answers int) string {
 	dsn := server.Database(tb)
 	third := newApprovalInstance(tb, openStore(tb, dsn))
 	if way.pooled {
@@ -220,7 +220,7 @@ func (way wayToAsk) measure(tb testing.TB, server *pgtest.Server, requesters, an
 	}
 	config, err := pgx.ParseConfig(dsn)
 	must.Succeed(tb, err)
-	w := newWire(tb, config.Host)
+	w := newCountingProxy(tb, config.Host)
 	dsn = pgtest.With(dsn, "", "host="+w.dir)
 	instances := []askFunc{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
 
@@ -294,7 +294,7 @@ func BenchmarkWaiters(b *testing.B) {
 		"| | round trips per second, without requesters | with 500 requesters | median delay until an approval is seen | maximum |",
 		"|---|---|---|---|---|",
 	}
-	for _, way := range waysToAsk() {
+	for _, way := range waitMethods() {
 		b.Run(way.name, func(b *testing.B) { // so that its instances end before the next ones start
 			lines = append(lines, way.measure(b, server, 500, 80))
 		})

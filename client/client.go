@@ -92,7 +92,7 @@ func Open(server, token string, o *Options, handlers ...pawl.Handler) (*Client, 
 	var err error
 	c.server, err = remote.New(server, token, o.HTTP, c.background.Done())
 	for _, h := range handlers {
-		err = cmp.Or(err, c.registerHandler(core.Unseal(h)))
+		err = cmp.Or(err, c.registerHandler(core.Unwrap(h)))
 	}
 	if err != nil {
 		return nil, err

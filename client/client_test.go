@@ -116,8 +116,8 @@ func TestWorkerRecoversCrashedOwnersOperations(t *testing.T) {
 	}}, pawl.Handle(w))
 	for result, r := range map[string]pawl.Request{"cr_alice": before, "cr_found": after} {
 		op, err := living.Wait(t.Context(), r)
-		if err != nil || op.Result != result || w.called(op.ID) != 1 {
-			t.Errorf("%v: got %+v, %v after %d calls", r.Under, op, err, w.called(op.ID))
+		if err != nil || op.Result != result || w.callCount(op.ID) != 1 {
+			t.Errorf("%v: got %+v, %v after %d calls", r.Under, op, err, w.callCount(op.ID))
 		}
 	}
 	if n := takeovers.Load(); n != 2 {
@@ -152,8 +152,8 @@ func TestLatePermitIsNotUsed(t *testing.T) {
 		OnEvent: func(_ context.Context, e pawl.Event) { advice = errors.Join(advice, e.Err) },
 	}, pawl.Handle(w))
 	op, err := c.Execute(t.Context(), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}})
-	if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusAdmitted || w.called(op.ID) != 0 {
-		t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
+	if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusAdmitted || w.callCount(op.ID) != 0 {
+		t.Errorf("got %+v, %v after %d calls", op, err, w.callCount(op.ID))
 	}
 	if advice == nil || !strings.Contains(advice.Error(), "FirstCallWithin") {
 		t.Errorf("the log says %v", advice)
@@ -178,13 +178,13 @@ func TestExecuteFunc(t *testing.T) {
 	}
 }
 
-// faulty breaks the first response to each path, after the server did its work.
-type faulty struct {
+// faultyTransport breaks the first response to each path, after the server did its work.
+type faultyTransport struct {
 	seen sync.Map
 	fail func(*http.Response) (*http.Response, error)
 }
 
-func (f *faulty) RoundTrip(r *http.Request) (*http.Response, error) {
+func (f *faultyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -210,7 +210,7 @@ func TestRetryAfterLostResponseStartsNothingTwice(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			c := open(t, w.serve(t, nil, pawl.Handle(w)), token,
-				&client.Options{HTTP: &http.Client{Transport: &faulty{fail: fail}}})
+				&client.Options{HTTP: &http.Client{Transport: &faultyTransport{fail: fail}}})
 			grant, err := c.Issue(t.Context(), pawl.Approval{
 				ID: "ticket-42", By: "bob", For: alice, Intent: credit{"A", "1.00"},
 			})
@@ -218,13 +218,14 @@ func TestRetryAfterLostResponseStartsNothingTwice(t *testing.T) {
 				t.Fatal(err)
 			}
 			op, err := c.Execute(t.Context(), pawl.Request{Under: grant, Caller: alice})
-			if err != nil || w.called(op.ID) != 1 {
-				t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
+			if err != nil || w.callCount(op.ID) != 1 {
+				t.Errorf("got %+v, %v after %d calls", op, err, w.callCount(op.ID))
 			}
 
 			// If the response with a permit is lost, the owner releases the permit instead of requesting another [O5].
 			worker := open(t, w.serve(t, nil), token,
-				&client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: fail}}}, pawl.Handle(w))
+				&client.Options{Passive: true, HTTP: &http.Client{Transport: &faultyTransport{fail: fail}}},
+				pawl.Handle(w))
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 			if _, err := open(t, w.serve(t, nil), token, nil).AdmitTask(t.Context(), r, false); err != nil {
 				t.Fatal(err)
@@ -235,8 +236,8 @@ func TestRetryAfterLostResponseStartsNothingTwice(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err != nil || w.called(op.ID) != 1 {
-				t.Errorf("recovered: got %+v, %v after %d calls", op, err, w.called(op.ID))
+			if err != nil || w.callCount(op.ID) != 1 {
+				t.Errorf("recovered: got %+v, %v after %d calls", op, err, w.callCount(op.ID))
 			}
 		})
 	}
@@ -256,12 +257,13 @@ func TestLostAdmissionNeedsNoOperator(t *testing.T) {
 		return nil, errors.Join(r.Body.Close(), errors.New("connection reset"))
 	}
 	c := open(t, w.serve(t, nil), token,
-		&client.Options{Passive: true, HTTP: &http.Client{Transport: &faulty{fail: lost}}}, pawl.Handle(performOnly{w}))
+		&client.Options{Passive: true, HTTP: &http.Client{Transport: &faultyTransport{fail: lost}}},
+		pawl.Handle(performOnly{w}))
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	_, _ = c.Execute(t.Context(), r)
 	op, err := c.Wait(t.Context(), r)
-	if err != nil || w.called(op.ID) != 1 {
-		t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
+	if err != nil || w.callCount(op.ID) != 1 {
+		t.Errorf("got %+v, %v after %d calls", op, err, w.callCount(op.ID))
 	}
 }
 

@@ -123,7 +123,7 @@ func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 	return c.server.Observe(ctx, o.OperationID, api.Observation{
 		Intent:  intent,
 		For:     caller,
-		Outcome: api.OutcomeOf(core.Unseal(o.Outcome)),
+		Outcome: api.OutcomeOf(core.Unwrap(o.Outcome)),
 		From:    api.FromCaller(pawl.Caller{Principal: o.Source}),
 	})
 }

@@ -33,7 +33,7 @@ func ExecuteFunc[I pawl.Intent](
 	if _, ok := any(new(I)).(*pawl.Intent); ok {
 		p = anyKindPerformer[I]{p}
 	}
-	h := core.Unseal(pawl.Handle(p))
+	h := core.Unwrap(pawl.Handle(p))
 	if h.Err != nil {
 		return pawl.Operation{}, h.Err
 	}

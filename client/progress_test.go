@@ -20,13 +20,13 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// losing loses the first responses to each call whose path ends with one of the suffixes.
-type losing struct {
+// lossyTransport loses the first responses to each call whose path ends with one of the suffixes.
+type lossyTransport struct {
 	mu   sync.Mutex
 	left map[string]int
 }
 
-func (l *losing) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *lossyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := http.DefaultTransport.RoundTrip(r)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,26 +47,26 @@ func TestOwnerContinuesAfterLostPermitResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			lossy := &http.Client{Transport: &losing{left: map[string]int{"/tasks": 2, "/confirm": 3}}}
+			lossy := &http.Client{Transport: &lossyTransport{left: map[string]int{"/tasks": 2, "/confirm": 3}}}
 			c := open(t, w.serve(t, nil), token, &client.Options{Passive: true, HTTP: lossy}, handler(w))
 			r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 			_, _ = c.Execute(t.Context(), r)
 			op, err := c.Wait(t.Context(), r)
 			page, _ := w.store.Operations(t.Context(), driver.Filter{})
-			if row := page.Items[0]; err != nil || w.called(op.ID) != 1 || row.Standing != 1 || row.Takeovers != 0 {
-				t.Errorf("got %v after %d calls, and the row %+v", err, w.called(op.ID), row)
+			if row := page.Items[0]; err != nil || w.callCount(op.ID) != 1 || row.Standing != 1 || row.Takeovers != 0 {
+				t.Errorf("got %v after %d calls, and the row %+v", err, w.callCount(op.ID), row)
 			}
 		})
 	}
 }
 
-// lockedOut is a provider whose lookups fail until it is repaired.
-type lockedOut struct {
+// failingFinder is a provider whose lookups fail until it is repaired.
+type failingFinder struct {
 	*world
 	repaired *atomic.Bool
 }
 
-func (p lockedOut) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
+func (p failingFinder) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
 	if !p.repaired.Load() {
 		return credit{}, pawl.Outcome{}, errors.New("401")
 	}
@@ -75,7 +75,7 @@ func (p lockedOut) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.
 
 func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
 	w := newWorld(t)
-	url, provider := w.serve(t, nil), lockedOut{world: w, repaired: new(atomic.Bool)}
+	url, provider := w.serve(t, nil), failingFinder{world: w, repaired: new(atomic.Bool)}
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"lost", "1.00"}}
 	_, _ = open(t, url, token, &client.Options{Passive: true}, pawl.Handle(provider)).Execute(t.Context(), r)
 	for _, want := range []pawl.Status{pawl.StatusUnknown, pawl.StatusNeedsReconciliation, pawl.StatusSucceeded} {
@@ -85,8 +85,8 @@ func TestLookupsAfterTheCallWindow(t *testing.T) { // [G5]
 		if err := scheduled.Recover(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if op, _ := scheduled.Status(t.Context(), r); op.Status != want || w.called(op.ID) != 1 {
-			t.Fatalf("got %s (%s) after %d calls, want %s", op.Status, op.Reason, w.called(op.ID), want)
+		if op, _ := scheduled.Status(t.Context(), r); op.Status != want || w.callCount(op.ID) != 1 {
+			t.Fatalf("got %s (%s) after %d calls, want %s", op.Status, op.Reason, w.callCount(op.ID), want)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f
 func TestProxyErrorDoesNotLoseTheAdmission(t *testing.T) {
 	for _, status := range []int{http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusGatewayTimeout} {
 		w := newWorld(t)
-		first := &faulty{fail: func(r *http.Response) (*http.Response, error) {
+		first := &faultyTransport{fail: func(r *http.Response) (*http.Response, error) {
 			page := httptest.NewRecorder()
 			page.WriteHeader(status)
 			return page.Result(), r.Body.Close()
@@ -145,11 +145,11 @@ func TestProxyErrorDoesNotLoseTheAdmission(t *testing.T) {
 		c := open(t, w.serve(t, nil), token,
 			&client.Options{Passive: true, HTTP: &http.Client{Transport: first}}, pawl.Handle(w))
 		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
-		if op, err := c.Execute(t.Context(), r); w.called(op.ID) == 0 && !errors.Is(err, pawl.ErrPending) {
+		if op, err := c.Execute(t.Context(), r); w.callCount(op.ID) == 0 && !errors.Is(err, pawl.ErrPending) {
 			t.Fatalf("after %d: got %v", status, err)
 		}
-		if op, err := open(t, w.serve(t, nil), token, nil).Wait(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-			t.Errorf("after %d: got %v after %d calls", status, err, w.called(op.ID))
+		if op, err := open(t, w.serve(t, nil), token, nil).Wait(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {
+			t.Errorf("after %d: got %v after %d calls", status, err, w.callCount(op.ID))
 		}
 	}
 }
@@ -169,8 +169,8 @@ func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 	c := open(t, w.serve(t, nil), token, &client.Options{HTTP: &http.Client{Transport: pausing}})
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	_, _ = client.ExecuteFunc(t.Context(), c, r, w.Perform)
-	if op, err := c.Wait(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-		t.Errorf("got %+v, %v after %d calls", op, err, w.called(op.ID))
+	if op, err := c.Wait(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {
+		t.Errorf("got %+v, %v after %d calls", op, err, w.callCount(op.ID))
 	}
 }
 
@@ -189,8 +189,8 @@ func TestRecoveryWaitsForItsOwnProcess(t *testing.T) {
 				r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 				_, _ = c.Execute(t.Context(), r)
 				time.Sleep(4 * time.Minute)
-				if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-					t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.called(op.ID))
+				if op, err := c.Status(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {
+					t.Errorf("got %s (%s) after %d calls", op.Status, op.Reason, w.callCount(op.ID))
 				}
 			})
 		})
@@ -255,8 +255,8 @@ func TestLostAdmissionUnderOverload(t *testing.T) {
 				if err != nil || len(page.Items) != 1 {
 					t.Fatalf("got %d operations, and the error %v", len(page.Items), err)
 				}
-				if row := page.Items[0]; row.Status != driver.Succeeded || w.called(row.ID.String()) != 1 {
-					t.Errorf("got %s after %d calls", row.Status, w.called(row.ID.String()))
+				if row := page.Items[0]; row.Status != driver.Succeeded || w.callCount(row.ID.String()) != 1 {
+					t.Errorf("got %s after %d calls", row.Status, w.callCount(row.ID.String()))
 				}
 			})
 		})
@@ -289,8 +289,8 @@ func TestLostAdmissionAndAnotherError(t *testing.T) {
 				t.Errorf("after %d: got %v, although the action can still run", status, err)
 			}
 			time.Sleep(10 * time.Second)
-			if op, err := c.Status(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-				t.Errorf("after %d: got %v after %d calls", status, err, w.called(op.ID))
+			if op, err := c.Status(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {
+				t.Errorf("after %d: got %v after %d calls", status, err, w.callCount(op.ID))
 			}
 		})
 	}

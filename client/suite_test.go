@@ -80,7 +80,7 @@ func (w *world) advance(d time.Duration) {
 	w.ahead += d
 }
 
-func (w *world) called(operationID string) int {
+func (w *world) callCount(operationID string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.calls[operationID]
@@ -224,8 +224,8 @@ func suite(t *testing.T, w *world, g gate) {
 		if _, err := g.Execute(t.Context(), r); err != nil && !errors.Is(err, pawl.ErrPending) {
 			t.Errorf("the same request again: %v", err)
 		}
-		if op, err := g.Wait(t.Context(), r); err != nil || w.called(op.ID) != 1 {
-			t.Errorf("got %v after %d calls", err, w.called(op.ID))
+		if op, err := g.Wait(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {
+			t.Errorf("got %v after %d calls", err, w.callCount(op.ID))
 		}
 	})
 }
@@ -245,8 +245,8 @@ func compare(t *testing.T, what string, op pawl.Operation, err error, want pawl.
 	}
 }
 
-// stalled is an operation whose first call has no outcome.
-type stalled struct {
+// stalledOp is an operation whose first call has no outcome.
+type stalledOp struct {
 	account string
 	later   time.Duration // between two passes of recovery
 	status  pawl.Status
@@ -256,8 +256,8 @@ type stalled struct {
 }
 
 // recoveries are the expected results if the provider has no idempotency support.
-func recoveries() []stalled {
-	return []stalled{
+func recoveries() []stalledOp {
+	return []stalledOp{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
 		{"busy", time.Minute, pawl.StatusSucceeded, "cr_alice", nil, 2},
 		{"busy", time.Hour, pawl.StatusFailed, "never started: the time for provider calls is over; the last attempt: no connection", pawl.ErrFailed, 1},
@@ -267,15 +267,15 @@ func recoveries() []stalled {
 }
 
 // idempotentRecoveries are the expected results if a call can be retried safely.
-func idempotentRecoveries() []stalled {
-	return []stalled{
+func idempotentRecoveries() []stalledOp {
+	return []stalledOp{
 		{"lost", time.Minute, pawl.StatusSucceeded, "cr_found", nil, 1},
 		{"refused", time.Minute, pawl.StatusNeedsReconciliation, "the provider reports a failure, but another call can have succeeded: no such account", pawl.ErrPending, 2},
 	}
 }
 
 // testRecovery needs a gate or client that calls the provider itself.
-func testRecovery(t *testing.T, w *world, g gate, operations []stalled) {
+func testRecovery(t *testing.T, w *world, g gate, operations []stalledOp) {
 	for _, c := range operations {
 		name := c.account + " after " + c.later.String()
 		r := pawl.Request{Under: pawl.Key(name), Caller: alice, Intent: credit{c.account, "1.00"}}
@@ -293,7 +293,7 @@ func testRecovery(t *testing.T, w *world, g gate, operations []stalled) {
 		if op.Status != c.status || op.Result+op.Reason != c.text || driver.ClassOf(err) != driver.ClassOf(c.class) {
 			t.Errorf("%s: got %s %q %q, %v", name, op.Status, op.Result, op.Reason, err)
 		}
-		if n := w.called(op.ID); n != c.calls {
+		if n := w.callCount(op.ID); n != c.calls {
 			t.Errorf("%s: the provider was called %d times, want %d", name, n, c.calls)
 		}
 	}
@@ -343,8 +343,8 @@ func testRequests(t *testing.T, w *world, g gate) {
 		r := pawl.Request{Under: pawl.Key(c.key), Caller: c.caller, Intent: c.intent}
 		op, err := g.Execute(t.Context(), r)
 		compare(t, c.name+", Execute", op, err, c.want, c.execute)
-		if op.ID != "" && w.called(op.ID) != 1 {
-			t.Errorf("%s: the provider was called %d times", c.name, w.called(op.ID))
+		if op.ID != "" && w.callCount(op.ID) != 1 {
+			t.Errorf("%s: the provider was called %d times", c.name, w.callCount(op.ID))
 		}
 		again, err := g.Status(t.Context(), r)
 		compare(t, c.name+", Status", again, err, c.want, c.status)
@@ -391,7 +391,7 @@ func testGrants(t *testing.T, w *world, g gate) {
 		op, err = g.Execute(ctx, r)
 		compare(t, "Execute", op, err, want, nil)
 	}
-	if n := w.called(op.ID); n != 1 {
+	if n := w.callCount(op.ID); n != 1 {
 		t.Errorf("the provider was called %d times", n)
 	}
 	compare(t, "revoked too late", none,

@@ -56,7 +56,7 @@ func (c *Client) StartTask(ctx context.Context, operationID, token string) (Task
 // ReportTask records the outcome of a task's provider call, and returns the operation. If another process has taken
 // over, a success or a failure is still recorded, and any other outcome is rejected with [driver.ErrNotOwner].
 func (c *Client) ReportTask(ctx context.Context, operationID, token string, out pawl.Outcome) (pawl.Operation, error) {
-	return c.reportOutcome(ctx, operationID, token, api.OutcomeOf(core.Unseal(out)))
+	return c.reportOutcome(ctx, operationID, token, api.OutcomeOf(core.Unwrap(out)))
 }
 
 // HandOverTask escalates a task to an operator for manual reconciliation (status needs_reconciliation). Call it if the

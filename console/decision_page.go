@@ -97,7 +97,7 @@ type earlierCall struct {
 
 func (v *visit) findEarlierCall(later requestView) (earlierCall, error) {
 	r, err := v.findRequest(later.After)
-	if r == nil || !r.Asker().SameIdentity(later.Asker()) {
+	if r == nil || !r.Requester().SameIdentity(later.Requester()) {
 		return earlierCall{}, err
 	}
 	return earlierCall{requestView: *r, Resolved: api.ResolvedBy(r.Review, later.Review)}, nil

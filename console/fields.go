@@ -155,8 +155,8 @@ func (f field) CRLF() bool {
 // Scrolls reports whether the value needs its own scroll area, so that it doesn't push other fields out of view.
 func (f field) Scrolls() bool { return len(f.Value) > 4000 || strings.Count(f.Value, "\n") > 60 }
 
-// Ended reports whether the value ends with a newline.
-func (f field) Ended() bool { return strings.HasSuffix(f.Value, "\n") }
+// EndsWithNewline reports whether the value ends with a newline.
+func (f field) EndsWithNewline() bool { return strings.HasSuffix(f.Value, "\n") }
 
 // renderLine is like renderText, but keeps leading spaces and shows tabs as arrows. Showing code points for ordinary
 // indentation would make suspicious characters hard to spot.

@@ -47,7 +47,7 @@ func (r requestView) Intent() driver.Intent {
 	return driver.Intent{Kind: r.Kind, Details: string(r.Details)}
 }
 
-func (r requestView) Asker() driver.Caller {
+func (r requestView) Requester() driver.Caller {
 	return driver.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider}
 }
 

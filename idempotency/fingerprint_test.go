@@ -12,8 +12,8 @@ import (
 	"testing/iotest"
 )
 
-// typed replaces the body of a request.
-func typed(contentType, text string) edit {
+// typedBody replaces the body of a request.
+func typedBody(contentType, text string) edit {
 	return func(r *http.Request) {
 		r.Header.Set("Content-Type", contentType)
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
@@ -33,7 +33,7 @@ func field(name, value string) string {
 }
 
 func form(boundary string, all ...string) edit {
-	return typed("multipart/form-data; boundary="+boundary, parts(boundary, all...))
+	return typedBody("multipart/form-data; boundary="+boundary, parts(boundary, all...))
 }
 
 func upload(boundary, filename, content string) edit {
@@ -41,7 +41,7 @@ func upload(boundary, filename, content string) edit {
 	return form(boundary, field("title", "May"), file)
 }
 
-func accepted(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }
+func reply202(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }
 
 const (
 	ran   = "202 "
@@ -50,11 +50,11 @@ const (
 )
 
 func TestCanonicalIgnoresOnlyEncodingDifferences(t *testing.T) {
-	asJSON := func(text string) edit { return typed("application/json", text) }
+	asJSON := func(text string) edit { return typedBody("application/json", text) }
 	a, b := field("a", "1"), field("b", "2")
 	large := strings.Repeat("x", maxJSONSize)
 	cut := func(boundary string) edit {
-		return typed("multipart/form-data; boundary="+boundary, strings.TrimSuffix(parts(boundary, a), "--\r\n"))
+		return typedBody("multipart/form-data; boundary="+boundary, strings.TrimSuffix(parts(boundary, a), "--\r\n"))
 	}
 	for name, c := range map[string]struct {
 		first, second edit
@@ -70,11 +70,11 @@ func TestCanonicalIgnoresOnlyEncodingDifferences(t *testing.T) {
 		"one more part":             {form("x", a), form("x", a, field("", "")), other},
 		"bytes move between parts":  {form("x", field("a", "12"), field("a", "")), form("x", a, field("a", "2")), other},
 		"no last boundary":          {cut("x"), cut("x"), same},
-		"malformed, and different":  {typed("multipart/form-data", "a"), typed("multipart/form-data", "b"), other},
+		"malformed, and different":  {typedBody("multipart/form-data", "a"), typedBody("multipart/form-data", "b"), other},
 		"C-B11 order and spelling":  {asJSON(`{"a":1,"b":"é"}`), asJSON(` { "b": "\u00e9", "a": 1.0 }`), same},
 		"an array":                  {asJSON(`[{"a":1,"b":2}]`), asJSON(`[{"b":2, "a":1e0}]`), same},
 		"the order in an array":     {asJSON(`[1,2]`), asJSON(`[2,1]`), other},
-		"a type with a suffix":      {asJSON(`{"a":1}`), typed("Application/Merge-Patch+JSON; charset=utf-8", `{"a": 1}`), same},
+		"a type with a suffix":      {asJSON(`{"a":1}`), typedBody("Application/Merge-Patch+JSON; charset=utf-8", `{"a": 1}`), same},
 		"a large ID":                {asJSON(`{"a":9007199254740993,"b":1}`), asJSON(`{"b":1,"a":9007199254740993}`), same},
 		"two large IDs":             {asJSON(`{"a":9007199254740993}`), asJSON(`{"a":9007199254740992}`), other},
 		"two long fractions":        {asJSON(`0.10000000000000000001`), asJSON(`0.1`), other},
@@ -83,13 +83,13 @@ func TestCanonicalIgnoresOnlyEncodingDifferences(t *testing.T) {
 		"a second value":            {asJSON(`{} 1`), asJSON(`{} 2`), other},
 		"null isn't absent":         {asJSON(`{"a":null}`), asJSON(`{}`), other},
 		"large JSON":                {asJSON(`["` + large + `", 1]`), asJSON(`["` + large + `", 2]`), other},
-		"JSON under another type":   {typed("text/plain", `{"a":1}`), typed("text/plain", `{"a": 1}`), other},
-		"the order of form's pairs": {typed("application/x-www-form-urlencoded", "a=1&b=2"), typed("application/x-www-form-urlencoded", "b=2&a=1"), other},
+		"JSON under another type":   {typedBody("text/plain", `{"a":1}`), typedBody("text/plain", `{"a": 1}`), other},
+		"the order of form's pairs": {typedBody("application/x-www-form-urlencoded", "a=1&b=2"), typedBody("application/x-www-form-urlencoded", "b=2&a=1"), other},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newRoute(New(gateOn(t, memory(t)), user, &Options{
 				Hooks: &Hooks{Fingerprint: Canonical}, MaxBody: 2 << 20,
-			}), accepted)
+			}), reply202)
 			o.want(t, ran, 1, c.first)
 			o.want(t, c.want, 1, c.second)
 			o.want(t, same, 1, c.first)
@@ -125,9 +125,9 @@ func TestInstancesWithOtherFingerprints(t *testing.T) {
 	sent, again, changed := upload("x", "a.txt", "book"), upload("y", "a.txt", "book"), upload("x", "a.txt", "boot")
 	account := header("Account", "1")
 
-	plain(accepted).want(t, ran, 1, key("bytes"), sent)
-	canonical(accepted).want(t, ran, 1, key("parts"), sent)
-	for _, instance := range []*route{plain(accepted), canonical(accepted), custom(accepted)} {
+	plain(reply202).want(t, ran, 1, key("bytes"), sent)
+	canonical(reply202).want(t, ran, 1, key("parts"), sent)
+	for _, instance := range []*route{plain(reply202), canonical(reply202), custom(reply202)} {
 		instance.want(t, same, 0, key("bytes"), sent, account)
 		instance.want(t, other, 0, key("bytes"), again, account)
 		instance.want(t, same, 0, key("parts"), again)
@@ -135,9 +135,9 @@ func TestInstancesWithOtherFingerprints(t *testing.T) {
 	}
 
 	plain(notNowHandler).want(t, notNowResponse, 1, key("not sent"), sent)
-	canonical(accepted).want(t, ran, 1, key("not sent"), sent)
+	canonical(reply202).want(t, ran, 1, key("not sent"), sent)
 
-	o := custom(accepted)
+	o := custom(reply202)
 	o.want(t, ran, 1, key("custom"), sent, account)
 	o.want(t, same, 1, key("custom"), again, account)
 	o.want(t, other, 1, key("custom"), sent, header("Account", "2"))
@@ -164,9 +164,9 @@ func TestExtendedFingerprintHasNoFallback(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: fingerprint}}), accepted)
+			o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: fingerprint}}), reply202)
 			for i, contentType := range []string{"application/json", "text/plain"} {
-				body, runs := typed(contentType, `{"amount":2500}`), int32(i+1)
+				body, runs := typedBody(contentType, `{"amount":2500}`), int32(i+1)
 				o.want(t, ran, runs, key(contentType), body)
 				o.want(t, other, runs, key(contentType), body, header("Account", "2"))
 				o.want(t, same, runs, key(contentType), body)
@@ -184,11 +184,11 @@ func TestCustomFingerprintDecidesWhatMatches(t *testing.T) {
 		}
 		return order, err
 	}
-	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: withoutTime}}), created)
-	o.want(t, "201 book at 1", 1, typed("text/plain", "book at 1"))
-	o.want(t, "201 book at 1, Idempotent-Replayed", 1, typed("text/plain", "book at 2"))
-	o.want(t, other, 1, typed("text/plain", "boot at 1"))
-	o.want(t, other, 1, typed("text/plain", "book at 1"), target("/refunds"))
+	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{Fingerprint: withoutTime}}), echo201)
+	o.want(t, "201 book at 1", 1, typedBody("text/plain", "book at 1"))
+	o.want(t, "201 book at 1, Idempotent-Replayed", 1, typedBody("text/plain", "book at 2"))
+	o.want(t, other, 1, typedBody("text/plain", "boot at 1"))
+	o.want(t, other, 1, typedBody("text/plain", "book at 1"), target("/refunds"))
 	if p := o.want(t, "400 invalid", 1); strings.Contains(p.Detail, "secret") {
 		t.Errorf("the client reads %q", p.Detail)
 	}

@@ -32,14 +32,14 @@ func TestFormatOfIntent(t *testing.T) {
 	}
 	got, err := intentOf(fingerprint, "POST", "/orders/\xff?secret=1", []byte("book"))
 	must.Succeed(t, err)
-	formattest.Frozen(t, got.Kind, "http.request")
-	formattest.Frozen(t, got.Details,
+	formattest.WantBytes(t, got.Kind, "http.request")
+	formattest.WantBytes(t, got.Details,
 		`{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
 
 	got, err = intentOf(fingerprint, "PUT", "/"+strings.Repeat("x", 2000), nil)
 	must.Succeed(t, err)
 	_, shown, _ := strings.Cut(got.Details, ",")
-	formattest.Frozen(t, shown, `"request":"PUT /`+strings.Repeat("x", 995)+`"}`)
+	formattest.WantBytes(t, shown, `"request":"PUT /`+strings.Repeat("x", 995)+`"}`)
 }
 
 func TestFormatOfResponse(t *testing.T) {
@@ -56,8 +56,8 @@ func TestFormatOfResponse(t *testing.T) {
 	const kept = "HTTP 201\nset\t\"Location\"\t\"/caf\u00e9\\t\\\"\\xff\"\n" +
 		"add\t\"Set-Cookie\"\t\"a=1\"\t\"b=2\"\nremove\t\"Server\"\n\n" +
 		"set\t\"Checksum\"\t\"1\"\n\nmade\n\n\x00"
-	formattest.Frozen(t, string(r.encode()), kept)
-	formattest.Frozen(t, string(r.statusLine()), "HTTP 201\n")
+	formattest.WantBytes(t, string(r.encode()), kept)
+	formattest.WantBytes(t, string(r.statusLine()), "HTTP 201\n")
 
 	// Go's Unicode tables decide whether a character is escaped, so both spellings must mean the same.
 	for _, result := range []string{kept, strings.Replace(kept, "\u00e9", `\u00e9`, 1)} {
@@ -74,8 +74,8 @@ func TestFormatOfFingerprints(t *testing.T) {
 		r.Body = http.NoBody
 	}
 	for want, edits := range map[string][]edit{
-		"json 7c195417838f21a6d0ae424b0dd9de3d7e8dc850b9dfecc38fdce0bc24464a8d":  {typed("application/json", `{"b": [1.0, "\u00e9"], "a": null}`)},
-		"json b432e813fac53c82bceaaa3a161112a06dc1195dbc950f1e0d8e133c359d52b1":  {typed("application/json", `{"b": 1.0, "a": 9007199254740993}`)},
+		"json 7c195417838f21a6d0ae424b0dd9de3d7e8dc850b9dfecc38fdce0bc24464a8d":  {typedBody("application/json", `{"b": [1.0, "\u00e9"], "a": null}`)},
+		"json b432e813fac53c82bceaaa3a161112a06dc1195dbc950f1e0d8e133c359d52b1":  {typedBody("application/json", `{"b": 1.0, "a": 9007199254740993}`)},
 		"parts ebc1fe1b65cb188132174be125a45c1cd7766e6fb79d2eb53766f9de48fb61bc": {upload("x", "invoice.txt", "book")},
 		"form 6c3a244558f7bb6f034999a3fe8bfcc9d6633cc312b62ddd197dccde05ea132c":  {upload("x", "invoice.txt", "book"), parsed},
 	} {
@@ -86,6 +86,6 @@ func TestFormatOfFingerprints(t *testing.T) {
 		sum, err := Canonical(r)
 		must.Succeed(t, err)
 		name, hash := sum[:len(sum)-sha256.Size], sum[len(sum)-sha256.Size:]
-		formattest.Frozen(t, fmt.Sprintf("%s%x", name, hash), want)
+		formattest.WantBytes(t, fmt.Sprintf("%s%x", name, hash), want)
 	}
 }

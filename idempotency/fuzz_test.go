@@ -59,13 +59,13 @@ func FuzzFingerprint(f *testing.F) {
 				t.Fatalf("%s: want equal fingerprints = %v", why, equal)
 			}
 		}
-		want(a == b, "text", typed("text/plain", a), typed("text/plain", b))
+		want(a == b, "text", typedBody("text/plain", a), typedBody("text/plain", b))
 		if !strings.Contains(a+b, "--") { // content can't contain its boundary
 			want(true, "another boundary", upload("x", "a.txt", a), upload("yy", "a.txt", a))
 			want(b == "", "bytes move between parts",
 				form("x", field("a", a), field("a", b)), form("x", field("a", a+b), field("a", "")))
 		}
-		asJSON := func(text string) edit { return typed("application/json", text) }
+		asJSON := func(text string) edit { return typedBody("application/json", text) }
 		if !jsontext.Value(a).IsValid() || !jsontext.Value(b).IsValid() {
 			want(a == b, "invalid JSON", asJSON(a), asJSON(b))
 			return

@@ -280,7 +280,7 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 	t.CallWindow = max(t.CallWindow, storeTimings.CallWindow) // Timeout must not shorten the time allowed for retries
 	hooks := cmp.Or(o.Hooks, &Hooks{})
 	m := &middleware{
-		gate:        core.Unseal(gate),
+		gate:        core.Unwrap(gate),
 		caller:      caller,
 		maxBody:     cmp.Or(o.MaxBody, maxInMemory),
 		timings:     t,

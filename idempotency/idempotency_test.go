@@ -60,7 +60,7 @@ func newRoute(once func(http.Handler) http.Handler, handle http.HandlerFunc) *ro
 	return o
 }
 
-func created(w http.ResponseWriter, r *http.Request) {
+func echo201(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusCreated)
 	_, _ = io.Copy(w, r.Body)
 }
@@ -155,7 +155,7 @@ func TestSecondRequestIsReplayedOnlyIfItMatches(t *testing.T) {
 		"body was read":    {body(http.NoBody), "500 misconfigured", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := newRoute(New(gateOn(t, memory(t)), user, &Options{MaxBody: 4}), created)
+			o := newRoute(New(gateOn(t, memory(t)), user, &Options{MaxBody: 4}), echo201)
 			o.want(t, first, 1)
 			o.want(t, c.want, c.runs, c.edit)
 			o.want(t, replayed, c.runs)
@@ -186,7 +186,7 @@ func TestRetryIsRejectedWhileHandlerRuns(t *testing.T) {
 		if end, _ := r.Context().Deadline(); r.Context().Err() != nil || time.Until(end) < 30*time.Minute {
 			t.Errorf("the context ends at %v: %v", end, r.Context().Err())
 		}
-		created(w, r)
+		echo201(w, r)
 	})
 	o.want(t, first, 1, func(r *http.Request) { *r = *r.WithContext(client) })
 	o.want(t, replayed, 1)
@@ -196,11 +196,11 @@ func TestHandlerNeverRunsAgainAfterPanic(t *testing.T) {
 	for succeeded, want := range map[bool]string{true: "410 response not kept", false: "424 failed"} {
 		gate := pawltest.NewGate(t, nil)
 		o := newRoute(New(gate.Gate, user, nil), func(w http.ResponseWriter, r *http.Request) {
-			created(w, r)
+			echo201(w, r)
 			panic("boom")
 		})
 		var got any
-		response := wire(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := rawResponse(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			got = panicOf(func() { o.ServeHTTP(w, r) })
 			panic(http.ErrAbortHandler)
 		}), "first")
@@ -229,7 +229,7 @@ func TestHandlerWritesNothing(t *testing.T) {
 		givesUp.want(t, "500 outcome unknown", 1)
 
 		newRoute(once, func(http.ResponseWriter, *http.Request) {}).want(t, "200 ", 1, key("in time"))
-		late := newRoute(once, func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done(); created(w, r) })
+		late := newRoute(once, func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done(); echo201(w, r) })
 		late.want(t, first, 1, key("late"))
 		late.want(t, replayed, 1, key("late"))
 	})
@@ -237,7 +237,7 @@ func TestHandlerWritesNothing(t *testing.T) {
 
 func TestErasedResponseReturns410(t *testing.T) {
 	store := memory(t)
-	o := newRoute(New(gateOn(t, store), user, nil), created)
+	o := newRoute(New(gateOn(t, store), user, nil), echo201)
 	o.post()
 	must.Succeed(t, admin.Erase(t.Context(), store, o.id))
 	o.want(t, "410 response not kept", 1)
@@ -249,7 +249,7 @@ func TestKeysExpireAfterTheirRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory(t)
 		must.Succeed(t, admin.RetainKeys(t.Context(), store, "http.request", 24*time.Hour))
-		o := newRoute(New(gateOn(t, store), user, nil), created)
+		o := newRoute(New(gateOn(t, store), user, nil), echo201)
 		o.post()
 		for _, wantRuns := range []int32{1, 2} {
 			time.Sleep(13 * time.Hour)
@@ -262,28 +262,28 @@ func TestKeysExpireAfterTheirRetention(t *testing.T) {
 	})
 }
 
-// hooked is a store that can be slow or down. Its secret is zero.
-type hooked struct {
+// hookedStore is a store that can be slow or down. Its secret is zero.
+type hookedStore struct {
 	driver.Store
 	admit, change func() error
 }
 
-func fine() error { return nil }
+func noError() error { return nil }
 
-func (s hooked) Identity() driver.Identity {
+func (s hookedStore) Identity() driver.Identity {
 	i := s.Store.Identity()
 	clear(i.Secret[:])
 	return i
 }
 
-func (s hooked) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+func (s hookedStore) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
 	if err := s.admit(); err != nil {
 		return driver.Operation{}, false, err
 	}
 	return s.Store.Admit(ctx, n)
 }
 
-func (s hooked) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+func (s hookedStore) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
 	if err := s.change(); err != nil {
 		return err
 	}
@@ -292,10 +292,10 @@ func (s hooked) Change(ctx context.Context, id driver.OperationID, decide driver
 
 // Instances of different versions share these rows.
 func TestStoredFormatIsUnchanged(t *testing.T) {
-	gate := gateOn(t, hooked{memory(t), fine, fine})
+	gate := gateOn(t, hookedStore{memory(t), noError, noError})
 	o := newRoute(New(gate, user, nil), func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "/orders/1")
-		created(w, r)
+		echo201(w, r)
 	})
 	o.post()
 	op, err := gate.Get(t.Context(), o.id, pawl.Caller{Principal: "alice"})
@@ -314,7 +314,7 @@ func TestStoreErrorRunsNothingAndIsRedacted(t *testing.T) {
 		driver.ErrMisconfigured: "500 internal error",
 	} {
 		err := driver.Errorf(class, "db.internal is down")
-		o := newRoute(New(gateOn(t, hooked{memory(t), func() error { return err }, fine}), user, nil), created)
+		o := newRoute(New(gateOn(t, hookedStore{memory(t), func() error { return err }, noError}), user, nil), echo201)
 		if p := o.want(t, want, 0); strings.Contains(p.Detail, "db.internal") {
 			t.Errorf("the client reads %q", p.Detail)
 		}
@@ -326,7 +326,8 @@ func TestStoreErrorRunsNothingAndIsRedacted(t *testing.T) {
 func TestHandlerNeverOutlivesItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back := make(chan error)
-		o := newRoute(New(gateOn(t, hooked{memory(t), func() error { return <-back }, fine}), user, nil), created)
+		o := newRoute(New(gateOn(t, hookedStore{memory(t), func() error { return <-back }, noError}), user, nil),
+			echo201)
 		o.want(t, "503 unavailable, Retry-After", 0)
 		close(back)
 		synctest.Wait()
@@ -337,7 +338,8 @@ func TestHandlerNeverOutlivesItsRequest(t *testing.T) {
 func TestStoreFailsAfterTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back := make(chan error)
-		o := newRoute(New(gateOn(t, hooked{memory(t), fine, func() error { return <-back }}), user, nil), created)
+		o := newRoute(New(gateOn(t, hookedStore{memory(t), noError, func() error { return <-back }}), user, nil),
+			echo201)
 		o.want(t, first, 1)
 		o.want(t, "409 in progress, Retry-After", 1)
 		close(back)
@@ -363,5 +365,5 @@ func TestMisusePanicsWithErrMisconfigured(t *testing.T) {
 		}
 	}
 	once := New(gate, user, nil)
-	newRoute(func(h http.Handler) http.Handler { return once(once(h)) }, created).want(t, "500 misconfigured", 0)
+	newRoute(func(h http.Handler) http.Handler { return once(once(h)) }, echo201).want(t, "500 misconfigured", 0)
 }

@@ -37,7 +37,7 @@ func runsAgain(once func(http.Handler) http.Handler) (broken []string) {
 	failing := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }
 	claimsBoth := func(w http.ResponseWriter, r *http.Request) {
 		NotSent(r.Context())
-		created(w, r)
+		echo201(w, r)
 	}
 	for _, step := range []struct {
 		what, key, method string
@@ -46,13 +46,13 @@ func runsAgain(once func(http.Handler) http.Handler) (broken []string) {
 		runs              int32
 	}{
 		{"not now", "a", "POST", notNowHandler, 429, 1},
-		{"another request", "a", "PUT", created, 422, 0},
-		{"the same request", "a", "POST", created, 201, 1},
-		{"a replay", "a", "POST", created, 201, 0},
+		{"another request", "a", "PUT", echo201, 422, 0},
+		{"the same request", "a", "POST", echo201, 201, 1},
+		{"a replay", "a", "POST", echo201, 201, 0},
 		{"an error", "b", "POST", failing, 503, 1},
-		{"after an error", "b", "POST", created, 503, 0},
+		{"after an error", "b", "POST", echo201, 503, 0},
 		{"a success with NotSent", "c", "POST", claimsBoth, 201, 1},
-		{"after that success", "c", "POST", created, 201, 0},
+		{"after that success", "c", "POST", echo201, 201, 0},
 	} {
 		o := newRoute(once, step.handle)
 		if w := o.post(key(step.key), method(step.method)); w.Code != step.status || o.runs.Load() != step.runs {
@@ -114,7 +114,7 @@ func TestNotSentInOtherWays(t *testing.T) {
 				c.first != "" {
 				t.Error(p)
 			}
-			newRoute(once, created).want(t, c.again, c.runs, key(name))
+			newRoute(once, echo201).want(t, c.again, c.runs, key(name))
 		})
 	}
 	newRoute(once, notNowHandler).want(t, notNowResponse, 1, method("GET"))
@@ -124,12 +124,12 @@ func TestCrashAfterNotSent(t *testing.T) {
 	gate := pawltest.NewGate(t, nil)
 	once := New(gate.Gate, user, nil)
 	newRoute(once, notNowHandler).want(t, notNowResponse, 1)
-	again := newRoute(once, created)
+	again := newRoute(once, echo201)
 	newRoute(once, func(w http.ResponseWriter, r *http.Request) {
 		again.want(t, "409 in progress, Retry-After", 0)
 		gate.Advance(time.Hour)
 		again.want(t, "500 outcome unknown", 0)
-		created(w, r)
+		echo201(w, r)
 	}).want(t, first, 1)
 }
 
@@ -175,7 +175,7 @@ func notSentOn(t *testing.T, a, b driver.Store) {
 	refusing.want(t, notNowResponse, 3, key("never returns"))
 	recoverAfter(time.Minute)
 
-	routes := [2]*route{newRoute(onA, created), newRoute(onB, created)}
+	routes := [2]*route{newRoute(onA, echo201), newRoute(onB, echo201)}
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {
@@ -194,8 +194,8 @@ func notSentOn(t *testing.T, a, b driver.Store) {
 	}
 
 	recoverAfter(time.Hour)
-	newRoute(onB, created).want(t, replayed, 0, key("returns"))
-	newRoute(onB, created).want(t, "424 failed", 0, key("never returns"))
+	newRoute(onB, echo201).want(t, replayed, 0, key("returns"))
+	newRoute(onB, echo201).want(t, "424 failed", 0, key("never returns"))
 }
 
 func TestNotSentInMemory(t *testing.T) {
@@ -207,7 +207,7 @@ func TestNotSentOnMongoDB(t *testing.T) {
 	if !needtest.Long() {
 		t.Skip("starts MongoDB; set PAWL_LONG=1")
 	}
-	store, err := mongostore.Open(t.Context(), mongotest.URI(mongotest.Lab{TB: t}.Set("set", 1).Members...), nil)
+	store, err := mongostore.Open(t.Context(), mongotest.URI(mongotest.Launcher{TB: t}.Set("set", 1).Members...), nil)
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	notSentOn(t, store, store)
@@ -235,9 +235,9 @@ func TestTimeoutDoesNotShortenCallWindow(t *testing.T) {
 			newRoute(once, notNowHandler).want(t, notNowResponse, 1, key(name))
 		}
 		time.Sleep(29 * time.Minute)
-		newRoute(once, created).want(t, first, 1, key("in time"))
+		newRoute(once, echo201).want(t, first, 1, key("in time"))
 		time.Sleep(time.Minute)
-		newRoute(once, created).want(t, "424 failed", 0, key("late"))
+		newRoute(once, echo201).want(t, "424 failed", 0, key("late"))
 	})
 }
 

@@ -11,9 +11,9 @@ import (
 
 func TestKeyOptional(t *testing.T) {
 	store := memory(t)
-	o := newRoute(New(gateOn(t, store), user, &Options{KeyOptional: true, MaxBody: 4}), created)
+	o := newRoute(New(gateOn(t, store), user, &Options{KeyOptional: true, MaxBody: 4}), echo201)
 	o.want(t, first, 1, key())
-	o.want(t, "201 books", 2, key(), header("User"), typed("text/plain", "books"))
+	o.want(t, "201 books", 2, key(), header("User"), typedBody("text/plain", "books"))
 	if page, err := store.Operations(t.Context(), driver.Filter{}); err != nil || len(page.Items) > 0 {
 		t.Errorf("requests without a key left %d operations: %v", len(page.Items), err)
 	}
@@ -23,7 +23,7 @@ func TestKeyOptional(t *testing.T) {
 }
 
 func TestHeaderOptionSelectsTheKeyHeader(t *testing.T) {
-	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Header: "x-request-KEY"}), created)
+	o := newRoute(New(gateOn(t, memory(t)), user, &Options{Header: "x-request-KEY"}), echo201)
 	if p := o.want(t, "400 invalid", 0); !strings.Contains(p.Detail, "one X-Request-Key header") {
 		t.Errorf("the client reads %q", p.Detail)
 	}
@@ -39,7 +39,7 @@ func TestWriteError(t *testing.T) {
 		fmt.Fprint(w, r.Method, ": ", p.Title)
 	}
 	once := New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{WriteError: writeError}})
-	second := newRoute(once, created)
+	second := newRoute(once, echo201)
 	second.want(t, "403 POST: refused", 0, header("User"))
 	newRoute(once, func(w http.ResponseWriter, r *http.Request) {
 		second.want(t, "409 POST: in progress, Retry-After", 0)
@@ -48,7 +48,8 @@ func TestWriteError(t *testing.T) {
 	}).want(t, "409 the handler's own\n", 1)
 
 	once = New(gateOn(t, memory(t)), user, &Options{Hooks: &Hooks{WriteError: writeError}})
-	got := wire(t, newRoute(once, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), "first")
+	got := rawResponse(t, newRoute(once, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
+		"first")
 	if !strings.HasPrefix(got, "HTTP/1.1 500") || !strings.HasSuffix(got, "\r\n\r\nPOST: outcome unknown") {
 		t.Errorf("after a panic, the client got %q", got)
 	}

@@ -44,8 +44,8 @@ func proxyTo(app *url.URL) *httputil.ReverseProxy {
 	}
 }
 
-// front is the middleware and the proxy before an app.
-type front struct {
+// proxyFixture is the middleware and the proxy before an app.
+type proxyFixture struct {
 	*testing.T
 	url    string
 	proxy  *httputil.ReverseProxy
@@ -54,8 +54,8 @@ type front struct {
 	hungUp chan struct{} // gets a value when the server notices that a client is gone
 }
 
-func newFront(t *testing.T, handle http.HandlerFunc) *front {
-	f := &front{T: t, ended: make(chan struct{}, 10), hungUp: make(chan struct{}, 10)}
+func newProxyFixture(t *testing.T, handle http.HandlerFunc) *proxyFixture {
+	f := &proxyFixture{T: t, ended: make(chan struct{}, 10), hungUp: make(chan struct{}, 10)}
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.runs.Add(1)
 		handle(w, r)
@@ -76,7 +76,7 @@ func newFront(t *testing.T, handle http.HandlerFunc) *front {
 	return f
 }
 
-func (f *front) post(key, body string) *http.Response {
+func (f *proxyFixture) post(key, body string) *http.Response {
 	r, err := http.NewRequest(http.MethodPost, f.url, strings.NewReader(body))
 	check(err)
 	r.Close = true // so that this client doesn't retry
@@ -89,7 +89,7 @@ func (f *front) post(key, body string) *http.Response {
 	return response
 }
 
-func (f *front) want(key, body string, status int, text string, runs int32) {
+func (f *proxyFixture) want(key, body string, status int, text string, runs int32) {
 	f.Helper()
 	response := f.post(key, body)
 	defer response.Body.Close()
@@ -105,7 +105,7 @@ func (f *front) want(key, body string, status int, text string, runs int32) {
 }
 
 func TestProxyReplaysAChunkedResponse(t *testing.T) {
-	f := newFront(t, func(w http.ResponseWriter, r *http.Request) {
+	f := newProxyFixture(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // sends 100 Continue, after which the proxy clears its header
 		w.WriteHeader(http.StatusCreated)
 		w.(http.Flusher).Flush()
@@ -116,7 +116,7 @@ func TestProxyReplaysAChunkedResponse(t *testing.T) {
 }
 
 func TestProxyActsOnce(t *testing.T) { // [B5]
-	f := newFront(t, func(_ http.ResponseWriter, r *http.Request) {
+	f := newProxyFixture(t, func(_ http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Idempotency-Key") == "dies" {
 			panic(http.ErrAbortHandler)
 		}
@@ -128,7 +128,7 @@ func TestProxyActsOnce(t *testing.T) { // [B5]
 
 func TestProxyRunsAgainIfNothingHappened(t *testing.T) {
 	var up, busy atomic.Bool
-	f := newFront(t, func(w http.ResponseWriter, _ *http.Request) {
+	f := newProxyFixture(t, func(w http.ResponseWriter, _ *http.Request) {
 		if busy.Swap(false) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
@@ -150,7 +150,7 @@ func TestProxyRunsAgainIfNothingHappened(t *testing.T) {
 
 func TestProxyRunsAgainAfterA401(t *testing.T) {
 	var signedIn atomic.Bool
-	f := newFront(t, func(w http.ResponseWriter, _ *http.Request) {
+	f := newProxyFixture(t, func(w http.ResponseWriter, _ *http.Request) {
 		if !signedIn.Load() {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -164,7 +164,7 @@ func TestProxyRunsAgainAfterA401(t *testing.T) {
 func TestProxyOutlivesItsClient(t *testing.T) {
 	for lines, again := range map[int]int{100: http.StatusOK, 100_000: http.StatusGone} {
 		release := make(chan struct{})
-		f := newFront(t, func(w http.ResponseWriter, _ *http.Request) {
+		f := newProxyFixture(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.(http.Flusher).Flush()
 			<-release
 			fmt.Fprint(w, strings.Repeat("0123456789\n", lines))

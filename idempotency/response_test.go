@@ -18,8 +18,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// wire returns the bytes that a real server sends, without the date. Outer middleware sets a few per-request headers.
-func wire(t *testing.T, h http.Handler, request string) string {
+// rawResponse returns the bytes that a real server sends, without the date. Outer middleware sets a few per-request
+// headers.
+func rawResponse(t *testing.T, h http.Handler, request string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range []string{"Request-Id", "Vary", "Cache-Control", "Server"} {
 			w.Header().Set(name, request)
@@ -40,7 +41,7 @@ func wire(t *testing.T, h http.Handler, request string) string {
 	return regexp.MustCompile(`Date: .*\n`).ReplaceAllString(string(all), "")
 }
 
-func sized(n int) http.HandlerFunc {
+func sizedHandler(n int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, strings.Repeat("x", n)) }
 }
 
@@ -68,8 +69,8 @@ func TestResponseIsPreservedByteForByte(t *testing.T) {
 		"nothing":    func(http.ResponseWriter, *http.Request) {},
 		"no content": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
 		"binary":     func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "\n\n\x00\xff\r\n") },
-		"largest":    sized(largestKept),
-		"trailers":   withTrailers(created),
+		"largest":    sizedHandler(largestKept),
+		"trailers":   withTrailers(echo201),
 		"odd header": func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
 			h["lower-case"], h["Content-Type"], h["Set-Cookie"] = []string{"\xff\t\"\n", ""}, nil,
@@ -77,14 +78,14 @@ func TestResponseIsPreservedByteForByte(t *testing.T) {
 			h.Add("Vary", "Accept")
 			h.Set("Cache-Control", "no-store")
 			h.Del("Server")
-			created(w, r)
+			echo201(w, r)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newRoute(New(gateOn(t, memory(t)), user, nil), h)
 			for _, request := range []string{"first", "second"} {
-				before, after, marked := strings.Cut(wire(t, o, request), "Idempotent-Replayed: true\r\n")
-				if diff := cmp.Diff(wire(t, h, request), before+after); diff != "" ||
+				before, after, marked := strings.Cut(rawResponse(t, o, request), "Idempotent-Replayed: true\r\n")
+				if diff := cmp.Diff(rawResponse(t, h, request), before+after); diff != "" ||
 					marked != (request == "second") || o.runs.Load() != 1 {
 					t.Errorf("the %s response, marked %v, after %d runs:\n%s", request, marked, o.runs.Load(), diff)
 				}
@@ -95,17 +96,17 @@ func TestResponseIsPreservedByteForByte(t *testing.T) {
 
 func TestOversizedResponseIsSentButNotReplayed(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{
-		"one byte more": sized(largestKept + 1),
-		"large":         withTrailers(sized(1 << 20)),
+		"one byte more": sizedHandler(largestKept + 1),
+		"large":         withTrailers(sizedHandler(1 << 20)),
 		"flushed, then large": func(w http.ResponseWriter, r *http.Request) {
 			streamed(w, r)
-			sized(largestKept)(w, r)
+			sizedHandler(largestKept)(w, r)
 			fmt.Fprint(w, "end")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newRoute(New(gateOn(t, memory(t)), user, nil), h)
-			if got, want := wire(t, o, "first"), wire(t, h, "first"); got != want {
+			if got, want := rawResponse(t, o, "first"), rawResponse(t, h, "first"); got != want {
 				t.Errorf("got %.500q, want %.500q", got, want)
 			}
 			if p := o.want(t, "410 response not kept", 1); p.FirstStatus != http.StatusOK {
@@ -125,9 +126,9 @@ func TestResponseController(t *testing.T) {
 			t.Errorf("Hijack: %v, %v", err, conn.Close())
 		}
 		w.WriteHeader(http.StatusEarlyHints)
-		created(w, r)
+		echo201(w, r)
 	})
-	wire(t, o, "first")
+	rawResponse(t, o, "first")
 	o.want(t, replayed, 1)
 }
 

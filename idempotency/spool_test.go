@@ -37,7 +37,7 @@ func filesIn(t *testing.T, folder string) (named, open int) {
 	return len(entries), open
 }
 
-func noise(size int) []byte {
+func randomBytes(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
 	return b
@@ -45,7 +45,7 @@ func noise(size int) []byte {
 
 func TestSpoolPreservesBodyWithBoundedMemory(t *testing.T) {
 	for _, size := range []int{0, 1, maxPreallocated + 1, maxInMemory, maxInMemory + 1, 3*maxInMemory + 17} {
-		want := noise(size)
+		want := randomBytes(size)
 		for _, expected := range []int64{-1, 1, int64(size), 1 << 50} {
 			var s spool
 			must.Succeed(t, s.readFrom(iotest.DataErrReader(bytes.NewReader(want)), expected))
@@ -65,7 +65,7 @@ func TestSpoolPreservesBodyWithBoundedMemory(t *testing.T) {
 func TestDiskFailsMidway(t *testing.T) {
 	var s spool
 	defer s.close()
-	want := noise(4 * maxInMemory)
+	want := randomBytes(4 * maxInMemory)
 	fail := readerFunc(func([]byte) (int, error) {
 		path := filepath.Join(t.TempDir(), "full")
 		must.Succeed(t, os.WriteFile(path, want[:s.inFile], 0o600))
@@ -91,9 +91,9 @@ func TestUnwritableTempDirFallsBackToMemory(t *testing.T) {
 	useTempDir(t, filepath.Join(t.TempDir(), "missing"))
 	var log bytes.Buffer
 	gate := pawltest.NewGate(t, &pawl.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	o := newRoute(New(gate.Gate, user, &Options{MaxBody: 4 << 20}), created)
+	o := newRoute(New(gate.Gate, user, &Options{MaxBody: 4 << 20}), echo201)
 	for _, c := range []struct{ size, warnings int }{{maxInMemory, 0}, {3 << 20, 1}, {2 << 20, 1}} {
-		want := noise(c.size)
+		want := randomBytes(c.size)
 		w := o.post(key(strconv.Itoa(c.size)), body(bytes.NewReader(want)))
 		if !bytes.Equal(w.Body.Bytes(), want) || strings.Count(log.String(), "TMPDIR") != c.warnings {
 			t.Errorf("of %d bytes, the handler got %d; the log has %q", c.size, w.Body.Len(), &log)
@@ -114,13 +114,13 @@ func TestNoFileIsLeft(t *testing.T) {
 			t.Errorf("the body is in %d files with a name, and in %d open ones", named, open)
 		}
 		parse(r)
-		accepted(w, r)
+		reply202(w, r)
 	})
 	panics := newRoute(once, func(_ http.ResponseWriter, r *http.Request) {
 		parse(r)
 		panic("boom")
 	})
-	broken := io.MultiReader(bytes.NewReader(noise(2<<20)), iotest.ErrReader(io.ErrUnexpectedEOF))
+	broken := io.MultiReader(bytes.NewReader(randomBytes(2<<20)), iotest.ErrReader(io.ErrUnexpectedEOF))
 	for _, c := range []struct {
 		name string
 		send func()
@@ -128,7 +128,7 @@ func TestNoFileIsLeft(t *testing.T) {
 		{"an upload", func() { parses.want(t, ran, 1, large) }},
 		{"a replay", func() { parses.want(t, same, 1, large) }},
 		{"another request", func() { parses.want(t, other, 1, large, method("PUT")) }},
-		{"too large", func() { parses.want(t, "413 too large", 1, body(bytes.NewReader(noise(4<<20)))) }},
+		{"too large", func() { parses.want(t, "413 too large", 1, body(bytes.NewReader(randomBytes(4<<20)))) }},
 		{"a client that left", func() { parses.want(t, "400 invalid", 1, body(broken)) }},
 		{"a panic", func() { panicOf(func() { panics.post(key("panic"), large) }) }},
 	} {

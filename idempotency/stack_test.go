@@ -45,7 +45,7 @@ func TestAroundARouter(t *testing.T) {
 	var outerBody io.ReadCloser
 	to := func(r *http.Request) {
 		r.URL, r.RequestURI = &url.URL{Path: "/shops/north/orders"}, "/shops/north/orders"
-		typed("application/x-www-form-urlencoded", "item=book")(r)
+		typedBody("application/x-www-form-urlencoded", "item=book")(r)
 		outer, outerBody = r, r.Body
 	}
 	o.want(t, "200 north book", 1, to)
@@ -83,7 +83,7 @@ func TestFormWasParsed(t *testing.T) {
 		parse(r)
 		r.Body = io.NopCloser(bytes.NewReader(all))
 	}
-	pairs := func(title string) edit { return typed("application/x-www-form-urlencoded", "title="+title) }
+	pairs := func(title string) edit { return typedBody("application/x-www-form-urlencoded", "title="+title) }
 	slowly := func(content string) edit { // the parser then leaves the bytes after the last boundary
 		return func(r *http.Request) {
 			upload("x", "a.txt", content)(r)
@@ -126,15 +126,15 @@ func TestConsumedBodyIsReportedAsMisconfigured(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			newRoute(before(take, New(gateOn(t, memory(t)), user, nil)), created).want(t, "500 misconfigured", 0)
+			newRoute(before(take, New(gateOn(t, memory(t)), user, nil)), echo201).want(t, "500 misconfigured", 0)
 		})
 	}
 }
 
 func TestInsideMaxBytesHandler(t *testing.T) {
 	once := New(gateOn(t, memory(t)), user, nil)
-	o := newRoute(func(h http.Handler) http.Handler { return http.MaxBytesHandler(once(h), 4) }, created)
-	if p := o.want(t, "413 too large", 0, typed("text/plain", "books")); !strings.Contains(p.Detail,
+	o := newRoute(func(h http.Handler) http.Handler { return http.MaxBytesHandler(once(h), 4) }, echo201)
+	if p := o.want(t, "413 too large", 0, typedBody("text/plain", "books")); !strings.Contains(p.Detail,
 		"at most 4 bytes") {
 		t.Errorf("the client reads %q", p.Detail)
 	}
@@ -170,7 +170,7 @@ func TestInsideGzip(t *testing.T) {
 			once(next).ServeHTTP(w, r)
 		})
 	}, func(w http.ResponseWriter, r *http.Request) {
-		created(w, r)
+		echo201(w, r)
 		w.(http.Flusher).Flush()
 	})
 	zipped := func(text string) edit {
@@ -179,7 +179,7 @@ func TestInsideGzip(t *testing.T) {
 		fmt.Fprint(zip, text)
 		must.Succeed(t, zip.Close())
 		return func(r *http.Request) {
-			typed("text/plain", b.String())(r)
+			typedBody("text/plain", b.String())(r)
 			r.Header.Set("Content-Encoding", "gzip")
 		}
 	}
@@ -232,7 +232,7 @@ func TestEndlessStreamEndsWithItsContext(t *testing.T) {
 				once(h).ServeHTTP(goneClient{httptest.NewRecorder()}, r)
 			})
 		}, stream).post()
-		newRoute(once, created).want(t, "410 response not kept", 0)
+		newRoute(once, echo201).want(t, "410 response not kept", 0)
 	})
 }
 
@@ -259,7 +259,7 @@ func wantResponse(t *testing.T, from *bufio.Reader, status int, text string) {
 const requestHead = "POST /orders HTTP/1.1\r\nHost: shop\r\nUser: alice\r\nIdempotency-Key: k\r\n"
 
 func TestExpectContinue(t *testing.T) {
-	conn, responses := dial(t, newRoute(New(gateOn(t, memory(t)), user, &Options{MaxBody: 4}), created))
+	conn, responses := dial(t, newRoute(New(gateOn(t, memory(t)), user, &Options{MaxBody: 4}), echo201))
 	for range 2 {
 		fmt.Fprint(conn, requestHead, "Expect: 100-continue\r\nContent-Length: 4\r\n\r\n")
 		wantResponse(t, responses, http.StatusContinue, "")
@@ -317,8 +317,8 @@ func TestFlushReachesTheClient(t *testing.T) {
 func TestRedirectUsesUpKeyOnlyIfRouterIsWrapped(t *testing.T) {
 	once := New(gateOn(t, memory(t)), user, nil)
 	plain, perRoute := http.NewServeMux(), http.NewServeMux()
-	plain.HandleFunc("POST /orders/", created)
-	perRoute.Handle("POST /orders/", once(http.HandlerFunc(created)))
+	plain.HandleFunc("POST /orders/", echo201)
+	perRoute.Handle("POST /orders/", once(http.HandlerFunc(echo201)))
 	for want, handler := range map[int]http.Handler{422: once(plain), 201: perRoute} {
 		o, sameKey := &route{Handler: handler}, key(http.StatusText(want))
 		redirect := o.post(sameKey)

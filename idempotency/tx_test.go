@@ -79,14 +79,14 @@ func (db database) wantOneOrder(t *testing.T, name string) {
 func TestMiddlewareWorksOnSQLite(t *testing.T) { onDatabase(t, filepath.Join(t.TempDir(), "pawl.db")) }
 
 func TestMiddlewareWorksOnPostgres(t *testing.T) {
-	onDatabase(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
+	onDatabase(t, pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t))
 }
 
 func onDatabase(t *testing.T, address string) {
 	db := open(t, address)
 	newRoute(db.inTx, func(w http.ResponseWriter, r *http.Request) {
 		must.Succeed(t, db.exec(r, "CREATE TABLE orders (name text)"))
-		created(w, r)
+		echo201(w, r)
 	}).want(t, first, 1)
 	t.Run("rollback", func(t *testing.T) { rollback(t, db) })
 	t.Run("commit", func(t *testing.T) { commit(t, db) })
@@ -105,8 +105,8 @@ func rollback(t *testing.T, db database) {
 		"silent":              {"500 misconfigured", func(http.ResponseWriter, *http.Request) {}},
 		"not sent":            {"429 , Retry-After", notNowHandler},
 		"not sent and silent": {"503 unavailable, Retry-After", func(_ http.ResponseWriter, r *http.Request) { NotSent(r.Context()) }},
-		"too large":           {"500 misconfigured", sized(maxBufferedBody + 1)},
-		"panic":               {"", func(w http.ResponseWriter, r *http.Request) { created(w, r); panic("boom") }},
+		"too large":           {"500 misconfigured", sizedHandler(maxBufferedBody + 1)},
+		"panic":               {"", func(w http.ResponseWriter, r *http.Request) { echo201(w, r); panic("boom") }},
 		"odd status":          {"", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(42) }},
 		"failed statement": {"500 no\n", func(w http.ResponseWriter, r *http.Request) {
 			_ = db.exec(r, "SELECT * FROM missing")
@@ -121,7 +121,7 @@ func rollback(t *testing.T, db database) {
 			if p := panicOf(func() { db.insert(t, c.handle).want(t, c.want, 1, key(name)) }); p != nil && c.want != "" {
 				t.Error(p)
 			}
-			again := db.insert(t, created)
+			again := db.insert(t, echo201)
 			again.want(t, first, 1, key(name))
 			again.want(t, replayed, 1, key(name))
 			again.want(t, "422 key reused", 1, key(name), method("PUT"))
@@ -137,7 +137,7 @@ func commit(t *testing.T, db database) {
 	o.want(t, "200 ab", 1, key("flushed"), func(r *http.Request) { *r = *r.WithContext(gone) })
 	o.want(t, "200 ab, Idempotent-Replayed", 1, key("flushed"))
 
-	o = db.insert(t, sized(1<<20))
+	o = db.insert(t, sizedHandler(1<<20))
 	if n := o.post(key("large")).Body.Len(); n != 1<<20 {
 		t.Errorf("the body has %d bytes", n)
 	}
@@ -152,19 +152,19 @@ func optionsInTx(t *testing.T, db database) {
 	} else {
 		db.inTx = InTx[*sqlitestore.Tx](gateOn(t, db.store), user, options)
 	}
-	o := db.insert(t, created)
+	o := db.insert(t, echo201)
 	o.want(t, first, 1, key())
 	o.want(t, first, 2, key())
-	o.want(t, `201 {"a":1,"b":2}`, 3, key("JSON"), typed("application/json", `{"a":1,"b":2}`))
-	o.want(t, `201 {"a":1,"b":2}, Idempotent-Replayed`, 3, key("JSON"), typed("application/json", `{"b":2,"a":1}`))
+	o.want(t, `201 {"a":1,"b":2}`, 3, key("JSON"), typedBody("application/json", `{"a":1,"b":2}`))
+	o.want(t, `201 {"a":1,"b":2}, Idempotent-Replayed`, 3, key("JSON"), typedBody("application/json", `{"b":2,"a":1}`))
 	o.want(t, "200 ab, Idempotent-Replayed", 3, key("flushed"), header("Content-Type", "application/json"))
 	db.wantOneOrder(t, "JSON")
 }
 
 func twoInstances(t *testing.T, a, b database) {
 	for name, routes := range map[string][2]*route{
-		"InTx": {a.insert(t, created), b.insert(t, created)},
-		"New":  {newRoute(New(gateOn(t, a.store), user, nil), created), newRoute(New(gateOn(t, b.store), user, nil), created)},
+		"InTx": {a.insert(t, echo201), b.insert(t, echo201)},
+		"New":  {newRoute(New(gateOn(t, a.store), user, nil), echo201), newRoute(New(gateOn(t, b.store), user, nil), echo201)},
 	} {
 		var all sync.WaitGroup
 		for i := range 50 {
@@ -201,10 +201,10 @@ func crash(t *testing.T, db database, address string) {
 	if out, err := process.CombinedOutput(); process.ProcessState.ExitCode() != 42 {
 		t.Fatalf("%v: %s", err, out)
 	}
-	newRoute(New(gateOn(t, db.store), user, nil), created).want(t, "409 in progress, Retry-After", 0, key("died"))
-	newRoute(New(gateOn(t, expiredLeaseStore{db.store}), user, nil), created).
+	newRoute(New(gateOn(t, db.store), user, nil), echo201).want(t, "409 in progress, Retry-After", 0, key("died"))
+	newRoute(New(gateOn(t, expiredLeaseStore{db.store}), user, nil), echo201).
 		want(t, "500 outcome unknown", 0, key("died"))
-	db.insert(t, created).want(t, first, 1, key("died in a transaction"))
+	db.insert(t, echo201).want(t, first, 1, key("died in a transaction"))
 	db.wantOneOrder(t, "died in a transaction")
 }
 
@@ -226,11 +226,11 @@ func TestSlowTransactionRollsBackWith503(t *testing.T) {
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	inTx := InTx[*sqlitestore.Tx](gateOn(t, store), user, nil)
-	second := newRoute(inTx, created)
+	second := newRoute(inTx, echo201)
 	newRoute(inTx, func(w http.ResponseWriter, r *http.Request) {
 		second.want(t, "503 unavailable, Retry-After", 0)
 		<-r.Context().Done()
-		created(w, r)
+		echo201(w, r)
 	}).want(t, "503 unavailable, Retry-After", 1)
 	second.want(t, first, 1)
 }

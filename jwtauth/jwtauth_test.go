@@ -52,17 +52,17 @@ func keyFile(t *testing.T, set []byte) string {
 	return path
 }
 
-// members are the members of a JSON object. Nil leaves one out.
-type members map[string]any
+// jsonFields are the members of a JSON object. Nil leaves one out.
+type jsonFields map[string]any
 
-func (m members) with(changes members) members {
+func (m jsonFields) with(changes jsonFields) jsonFields {
 	all := maps.Clone(m)
 	maps.Copy(all, changes)
 	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
 	return all
 }
 
-func (m members) encode() string {
+func (m jsonFields) encode() string {
 	raw, err := json.Marshal(m)
 	if err != nil {
 		panic(err) // a mistake in a test's own table
@@ -70,24 +70,24 @@ func (m members) encode() string {
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-func goodHeader() members { return members{"alg": "EdDSA", "typ": "JWT", "kid": "key-1"} }
+func goodHeader() jsonFields { return jsonFields{"alg": "EdDSA", "typ": "JWT", "kid": "key-1"} }
 
 // goodClaims are valid for five minutes.
-func goodClaims() members {
+func goodClaims() jsonFields {
 	now := time.Now().Unix()
-	return members{
+	return jsonFields{
 		"iss": issuer, "aud": "pawl", "sub": "alice", "scope": "openid pawl:execute", "iat": now, "exp": now + 300,
 	}
 }
 
 // forge signs any header and claims with the key of an ID.
-func forge(id string, header, claims members) string {
+func forge(id string, header, claims jsonFields) string {
 	input := header.encode() + "." + claims.encode()
 	return input + "." + base64.RawURLEncoding.EncodeToString(ed25519.Sign(testKey(id), []byte(input)))
 }
 
 // tokenWith returns a good token with some claims changed.
-func tokenWith(changes members) string {
+func tokenWith(changes jsonFields) string {
 	return forge("key-1", goodHeader(), goodClaims().with(changes))
 }
 
@@ -128,7 +128,7 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 	})
 	wantError(t, authenticate, tokenWith(nil), "")
 	now := time.Now().Unix()
-	for name, changes := range map[string]members{
+	for name, changes := range map[string]jsonFields{
 		"another audience": {"aud": "shop"},
 		"part of a name":   {"aud": []string{"pawl2", "paw", ""}},
 		"no audience":      {"aud": nil},
@@ -143,12 +143,12 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(changes), driver.ErrRefused) })
 	}
-	for name, changes := range map[string]members{
+	for name, changes := range map[string]jsonFields{
 		"small difference of clocks": {"iat": now + 20, "nbf": now + 20, "exp": now - 20}, "several audiences": {"aud": []string{"shop", "pawl"}},
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(changes), "") })
 	}
-	for name, changes := range map[string]members{
+	for name, changes := range map[string]jsonFields{
 		"expiry as text": {"exp": "never"},
 		"user as number": {"sub": 7},
 		"padding":        {"x": strings.Repeat("x", 256<<10)},
@@ -181,8 +181,8 @@ func TestForgedSignatures(t *testing.T) {
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1", "key-2")),
 	})
 	good := strings.Split(tokenWith(nil), ".")
-	withHeader := func(changes members) string { return forge("key-1", goodHeader().with(changes), goodClaims()) }
-	hs256 := goodHeader().with(members{"alg": "HS256"}).encode() + "." + goodClaims().encode()
+	withHeader := func(changes jsonFields) string { return forge("key-1", goodHeader().with(changes), goodClaims()) }
+	hs256 := goodHeader().with(jsonFields{"alg": "HS256"}).encode() + "." + goodClaims().encode()
 	mac := hmac.New(sha256.New, testKey("key-1").Public().(ed25519.PublicKey)) // the public key as the secret
 	mac.Write([]byte(hs256))
 	for name, c := range map[string]struct {
@@ -190,20 +190,20 @@ func TestForgedSignatures(t *testing.T) {
 		class driver.Class
 	}{
 		"HS256 with the public key": {hs256 + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)), driver.ErrInvalid},
-		"alg none":                  {goodHeader().with(members{"alg": "none"}).encode() + "." + good[1] + ".", driver.ErrInvalid},
+		"alg none":                  {goodHeader().with(jsonFields{"alg": "none"}).encode() + "." + good[1] + ".", driver.ErrInvalid},
 		"no signature":              {good[0] + "." + good[1] + ".", driver.ErrRefused},
-		"other claims":              {good[0] + "." + goodClaims().with(members{"sub": "bob"}).encode() + "." + good[2], driver.ErrRefused},
+		"other claims":              {good[0] + "." + goodClaims().with(jsonFields{"sub": "bob"}).encode() + "." + good[2], driver.ErrRefused},
 		"another key":               {forge("key-3", goodHeader(), goodClaims()), driver.ErrRefused},
-		"another key's ID":          {withHeader(members{"kid": "key-2"}), driver.ErrRefused},
-		"an unknown key":            {withHeader(members{"kid": "key-3"}), driver.ErrRefused},
-		"a key of its own": {forge("key-3", goodHeader().with(members{
+		"another key's ID":          {withHeader(jsonFields{"kid": "key-2"}), driver.ErrRefused},
+		"an unknown key":            {withHeader(jsonFields{"kid": "key-3"}), driver.ErrRefused},
+		"a key of its own": {forge("key-3", goodHeader().with(jsonFields{
 			"jwk": jose.JSONWebKey{Key: testKey("key-3").Public(), KeyID: "key-1"},
 		}), goodClaims()), driver.ErrRefused},
-		"another algorithm":     {withHeader(members{"alg": "ES256"}), driver.ErrRefused},
-		"a logout token":        {withHeader(members{"typ": "logout+jwt"}), driver.ErrRefused},
-		"a header that must be": {withHeader(members{"crit": []string{"x"}, "x": 1}), driver.ErrRefused},
-		"no typ":                {withHeader(members{"typ": nil}), ""},
-		"an access token":       {withHeader(members{"typ": "application/at+JWT"}), ""},
+		"another algorithm":     {withHeader(jsonFields{"alg": "ES256"}), driver.ErrRefused},
+		"a logout token":        {withHeader(jsonFields{"typ": "logout+jwt"}), driver.ErrRefused},
+		"a header that must be": {withHeader(jsonFields{"crit": []string{"x"}, "x": 1}), driver.ErrRefused},
+		"no typ":                {withHeader(jsonFields{"typ": nil}), ""},
+		"an access token":       {withHeader(jsonFields{"typ": "application/at+JWT"}), ""},
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, authenticate, c.token, c.class) })
 	}
@@ -244,15 +244,15 @@ func TestGrantsAndCredentialsAreNotInterchangeable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	credential := goodClaims().with(members{
-		"scope": nil, "jti": "ticket-42", "kind": "credit.create", "details": members{},
+	credential := goodClaims().with(jsonFields{
+		"scope": nil, "jti": "ticket-42", "kind": "credit.create", "details": jsonFields{},
 	})
 	if _, err := verifier.Verify(t.Context(),
 		forge("key-1", goodHeader(), credential)); driver.ClassOf(err) != driver.ErrInvalid {
 		t.Errorf("a credential as a grant: got error %v, want invalid", err)
 	}
 	if _, err := verifier.Verify(t.Context(),
-		forge("key-1", goodHeader().with(members{"typ": "pawl-grant+jwt"}), credential)); err != nil {
+		forge("key-1", goodHeader().with(jsonFields{"typ": "pawl-grant+jwt"}), credential)); err != nil {
 		t.Errorf("the same claims as a grant: %v", err)
 	}
 }
@@ -279,23 +279,23 @@ func TestHeadersOfProviders(t *testing.T) {
 	authenticate := open(t, jwtauth.IdentityProvider{
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")),
 	})
-	for _, changes := range []members{{"alg": "Ed25519"}, {"kid": nil}} {
+	for _, changes := range []jsonFields{{"alg": "Ed25519"}, {"kid": nil}} {
 		header := goodHeader().with(changes)
 		wantError(t, authenticate, forge("key-1", header, goodClaims()), "")
 		wantError(t, authenticate, forge("key-2", header, goodClaims()), driver.ErrRefused)
-		wantError(t, authenticate, forge("key-1", header.with(members{
+		wantError(t, authenticate, forge("key-1", header.with(jsonFields{
 			"crit": []string{"x"}, "x": 1,
 		}), goodClaims()), driver.ErrRefused)
 	}
 }
 
 func TestNestedClaims(t *testing.T) {
-	token := tokenWith(members{
-		"realm_access":    members{"roles": []string{"pawl:execute"}},
-		"resource_access": members{"pawl.example": members{"roles": []string{"pawl:issue"}}},
-		"kubernetes.io":   members{"namespace": "billing"},
+	token := tokenWith(jsonFields{
+		"realm_access":    jsonFields{"roles": []string{"pawl:execute"}},
+		"resource_access": jsonFields{"pawl.example": jsonFields{"roles": []string{"pawl:issue"}}},
+		"kubernetes.io":   jsonFields{"namespace": "billing"},
 		"shop.roles":      "pawl:revoke",
-		"shop":            members{"roles": "pawl:operate"},
+		"shop":            jsonFields{"roles": "pawl:operate"},
 	})
 	for path, want := range map[string][]service.Right{
 		"realm_access.roles": {"execute"}, "resource_access.pawl.example.roles": {"issue"}, "shop.roles": {"revoke"},

@@ -70,7 +70,7 @@ func withKeyServer(t *testing.T, test func(*testing.T, *keyServer, service.Authe
 
 // signedBy returns a good token that was signed with the key of an ID.
 func signedBy(id string) string {
-	return forge(id, goodHeader().with(members{"kid": id}), goodClaims())
+	return forge(id, goodHeader().with(jsonFields{"kid": id}), goodClaims())
 }
 
 func TestKeyRotationIsPickedUp(t *testing.T) {
@@ -108,7 +108,7 @@ func TestCachedKeysLastOneDayInOutage(t *testing.T) {
 // A flood of tokens with unknown key IDs causes few key fetches, and tokens with invalid claims cause none.
 func TestKeyFetchesAreRateLimited(t *testing.T) {
 	withKeyServer(t, func(t *testing.T, s *keyServer, authenticate service.Authenticator) {
-		wantError(t, authenticate, forge("key-1", goodHeader(), goodClaims().with(members{"exp": 1})),
+		wantError(t, authenticate, forge("key-1", goodHeader(), goodClaims().with(jsonFields{"exp": 1})),
 			driver.ErrRefused)
 		if n := s.asked.Load(); n != 0 {
 			t.Errorf("an expired token caused %d requests for keys", n)

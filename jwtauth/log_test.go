@@ -44,11 +44,11 @@ func TestRejectionReasonIsOnlyLogged(t *testing.T) {
 	defer api.Stop()
 	responses := map[string]bool{}
 	for why, token := range map[string]string{
-		`audience \"account\", not for \"pawl\"`: tokenWith(members{"aud": "account"}),
-		`issuer \"elsewhere\"`:                   tokenWith(members{"iss": "elsewhere"}),
-		"has expired":                            tokenWith(members{"exp": 1}),
+		`audience \"account\", not for \"pawl\"`: tokenWith(jsonFields{"aud": "account"}),
+		`issuer \"elsewhere\"`:                   tokenWith(jsonFields{"iss": "elsewhere"}),
+		"has expired":                            tokenWith(jsonFields{"exp": 1}),
 		`no usable key \"key-3\"`:                signedBy("key-3"),
-		"has no kid":                             forge("key-1", goodHeader().with(members{"kid": nil}), goodClaims()),
+		"has no kid":                             forge("key-1", goodHeader().with(jsonFields{"kid": nil}), goodClaims()),
 		"signature isn't from":                   forge("key-2", goodHeader(), goodClaims()),
 		"must be a JWT":                          "0123456789abcdef",
 		"no header Authorization":                "",

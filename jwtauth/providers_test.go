@@ -117,7 +117,7 @@ func TestProviderClaimsMapToCredentials(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.settings.Audience, c.settings.Keys = "pawl", keyFile(t, keySet("key-1"))
-			claims := members{"exp": time.Now().Unix() + 60}
+			claims := jsonFields{"exp": time.Now().Unix() + 60}
 			if err := json.Unmarshal([]byte(c.claims), &claims); err != nil {
 				t.Fatal(err)
 			}
@@ -138,16 +138,16 @@ func TestTenantIsRequired(t *testing.T) {
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org",
 	})
 	for name, org := range map[string]any{"missing": nil, "empty": "", "two": []string{"a", "b"}, "a number": 7} {
-		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(members{"org": org}), "refused") })
+		t.Run(name, func(t *testing.T) { wantError(t, authenticate, tokenWith(jsonFields{"org": org}), "refused") })
 	}
-	wantError(t, authenticate, tokenWith(members{"org": []string{"a"}}), "")
+	wantError(t, authenticate, tokenWith(jsonFields{"org": []string{"a"}}), "")
 }
 
 func TestListedTenantsAreNotOwn(t *testing.T) {
 	got, err := open(t, jwtauth.IdentityProvider{
 		Issuer: issuer, Audience: "pawl", Keys: keyFile(t, keySet("key-1")), Tenant: "org",
 		Limits: pawl.Limits{Tenants: []string{"a"}},
-	})(t.Context(), tokenWith(members{"org": "a"}))
+	})(t.Context(), tokenWith(jsonFields{"org": "a"}))
 	if err != nil || got.OwnTenant {
 		t.Errorf("got %+v, error %v", got, err)
 	}
@@ -168,7 +168,7 @@ func TestUnverifiedAddress(t *testing.T) {
 		{user: "email", verified: nil},
 		{user: "email", verified: []string{"false"}},
 	} {
-		token := tokenWith(members{
+		token := tokenWith(jsonFields{
 			"email": "Bob@example.com", "preferred_username": "bob@example.com", "email_verified": c.verified,
 		})
 		got, err := open(t, jwtauth.IdentityProvider{
@@ -186,7 +186,9 @@ func TestExtraNames(t *testing.T) {
 	})
 	// Entra ID never marks an address as verified [Q3].
 	for _, verified := range []any{true, "true", false, "false", nil, []string{"true"}} {
-		token := tokenWith(members{"email": "bob@example.com", "preferred_username": "bob", "email_verified": verified})
+		token := tokenWith(jsonFields{
+			"email": "bob@example.com", "preferred_username": "bob", "email_verified": verified,
+		})
 		got, err := authenticate(t.Context(), token)
 		if err != nil || got.Email != "bob@example.com" || got.Username != "bob" {
 			t.Errorf("with email_verified %v: got %+v, error %v", verified, got, err)
@@ -257,8 +259,8 @@ func TestTokensAuthenticateAPIRequests(t *testing.T) {
 	}
 	for token, want := range map[string]int{
 		tokenWith(nil): http.StatusNotFound, // there is no such operation
-		tokenWith(members{"scope": "pawl:issue"}): http.StatusForbidden,
-		tokenWith(members{"aud": "shop"}):         http.StatusUnauthorized,
+		tokenWith(jsonFields{"scope": "pawl:issue"}): http.StatusForbidden,
+		tokenWith(jsonFields{"aud": "shop"}):         http.StatusUnauthorized,
 	} {
 		r := httptest.NewRequest("POST", "/v1/status", strings.NewReader(`{"under": {"grant": "ticket-42"}}`))
 		r.Header.Set("Authorization", "Bearer "+token)

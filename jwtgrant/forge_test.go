@@ -45,8 +45,8 @@ func keySet(t testing.TB, keys ...jose.JSONWebKey) []byte {
 	return raw
 }
 
-// trusting returns a verifier that accepts grants of the other issuer, and the file with its key set.
-func trusting(t testing.TB, keys ...jose.JSONWebKey) (*Verifier, string) {
+// newVerifier returns a verifier that accepts grants of the other issuer, and the file with its key set.
+func newVerifier(t testing.TB, keys ...jose.JSONWebKey) (*Verifier, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "jwks.json")
 	if err := os.WriteFile(path, keySet(t, keys...), 0o600); err != nil {
@@ -59,10 +59,10 @@ func trusting(t testing.TB, keys ...jose.JSONWebKey) (*Verifier, string) {
 	return v, path
 }
 
-// members are the members of a JSON object. Nil leaves one out, and a json.RawMessage is written as it is.
-type members map[string]any
+// jsonFields are the members of a JSON object. Nil leaves one out, and a json.RawMessage is written as it is.
+type jsonFields map[string]any
 
-func (m members) with(changes members) string {
+func (m jsonFields) with(changes jsonFields) string {
 	all := maps.Clone(m)
 	maps.Copy(all, changes)
 	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
@@ -73,12 +73,12 @@ func (m members) with(changes members) string {
 	return string(raw)
 }
 
-func goodHeader() members {
-	return members{"alg": "EdDSA", "typ": tokenType, "kid": "key-1"}
+func goodHeader() jsonFields {
+	return jsonFields{"alg": "EdDSA", "typ": tokenType, "kid": "key-1"}
 }
 
-func goodClaims() members {
-	return members{
+func goodClaims() jsonFields {
+	return jsonFields{
 		"iss": approvals, "aud": realm, "jti": "ticket-42", "sub": "alice", "tenant": "acme",
 		"identity_provider": "https://login.example",
 		"kind":              "credit.create",
@@ -107,7 +107,7 @@ func forge(id, header, claims string) string {
 }
 
 // tokenWith returns a token of the other issuer with some claims changed.
-func tokenWith(changes members) string {
+func tokenWith(changes jsonFields) string {
 	return forge("key-1", goodHeader().with(nil), goodClaims().with(changes))
 }
 

@@ -16,8 +16,8 @@ func FuzzToken(f *testing.F) {
 	genuine := tokenWith(nil)
 	f.Add(genuine)
 	f.Add(forge("key-2", goodHeader().with(nil), goodClaims().with(nil)))
-	f.Add(encode(goodHeader().with(members{"alg": "none"})) + "." + encode(goodClaims().with(nil)) + ".")
-	v, _ := trusting(f, publicKey("key-1"))
+	f.Add(encode(goodHeader().with(jsonFields{"alg": "none"})) + "." + encode(goodClaims().with(nil)) + ".")
+	v, _ := newVerifier(f, publicKey("key-1"))
 	samePart := func(got, want string) bool {
 		raw, err := base64.RawURLEncoding.DecodeString(got)
 		return err == nil && encode(string(raw)) == want

@@ -16,7 +16,7 @@ import (
 
 // The tables below change one thing in a token that is accepted otherwise.
 func TestGoodToken(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	wantGrant(t, v, tokenWith(nil), goodGrant())
 	got, err := v.Read(tokenWith(nil))
 	if diff := cmp.Diff(goodGrant(), got); diff != "" || err != nil {
@@ -25,19 +25,19 @@ func TestGoodToken(t *testing.T) {
 }
 
 func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	for _, claim := range []string{"iss", "aud", "jti", "sub", "kind", "details", "iat", "exp"} {
-		t.Run("no "+claim, func(t *testing.T) { wantError(t, v, tokenWith(members{claim: nil}), driver.ErrInvalid) })
+		t.Run("no "+claim, func(t *testing.T) { wantError(t, v, tokenWith(jsonFields{claim: nil}), driver.ErrInvalid) })
 	}
 	for _, exp := range []string{
 		"1125899906842624", "4611686018427387904", "9223372036854775808", "1e400", `"infinity"`, `"1772367300"`, "1772367300000",
 		"1772367300.5", "17723673e2", "0", "-1", "null", "1772366400", "1772366399",
 	} {
 		t.Run("exp "+exp, func(t *testing.T) {
-			wantError(t, v, tokenWith(members{"exp": json.RawMessage(exp)}), driver.ErrInvalid)
+			wantError(t, v, tokenWith(jsonFields{"exp": json.RawMessage(exp)}), driver.ErrInvalid)
 		})
 	}
-	for name, changes := range map[string]members{
+	for name, changes := range map[string]jsonFields{
 		"iat in milliseconds":  {"iat": issuedAt * 1000, "exp": issuedAt*1000 + 900},
 		"iat in the year 1970": {"iat": 1},
 		"nbf after iat":        {"nbf": issuedAt + 1},
@@ -45,7 +45,7 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrInvalid) })
 	}
 	// The store decides about these: only it knows the time [A4].
-	for name, changes := range map[string]members{
+	for name, changes := range map[string]jsonFields{
 		"nbf at iat": {"nbf": issuedAt}, "expired": {"iat": minUnixTime, "exp": minUnixTime + 1}, "iat in the future": {"iat": maxUnixTime - 1, "exp": maxUnixTime},
 	} {
 		if _, err := v.Verify(t.Context(), tokenWith(changes)); err != nil {
@@ -55,14 +55,14 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 }
 
 func TestCase_CB9_InvalidHeader(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	claims := goodClaims().with(nil)
-	hs256 := encode(goodHeader().with(members{"alg": "HS256"})) + "." + encode(claims)
+	hs256 := encode(goodHeader().with(jsonFields{"alg": "HS256"})) + "." + encode(claims)
 	mac := hmac.New(sha256.New, testKey("key-1")[32:]) // the public key as the secret
 	mac.Write([]byte(hs256))
 	wantError(t, v, hs256+"."+encode(string(mac.Sum(nil))), driver.ErrInvalid)
-	wantError(t, v, encode(goodHeader().with(members{"alg": "none"}))+"."+encode(claims)+".", driver.ErrInvalid)
-	for name, changes := range map[string]members{
+	wantError(t, v, encode(goodHeader().with(jsonFields{"alg": "none"}))+"."+encode(claims)+".", driver.ErrInvalid)
+	for name, changes := range map[string]jsonFields{
 		"alg none, but signed": {"alg": "none"},
 		"no alg":               {"alg": nil},
 		"typ of other JWTs":    {"typ": "JWT"},
@@ -80,21 +80,21 @@ func TestCase_CB9_InvalidHeader(t *testing.T) {
 		})
 	}
 	t.Run("unknown kid", func(t *testing.T) {
-		wantError(t, v, forge("key-1", goodHeader().with(members{"kid": "key-2"}), claims), driver.ErrRefused)
+		wantError(t, v, forge("key-1", goodHeader().with(jsonFields{"kid": "key-2"}), claims), driver.ErrRefused)
 	})
 	t.Run("algorithm of another key type", func(t *testing.T) {
-		wantError(t, v, forge("key-1", goodHeader().with(members{"alg": "ES256"}), claims), driver.ErrRefused)
+		wantError(t, v, forge("key-1", goodHeader().with(jsonFields{"alg": "ES256"}), claims), driver.ErrRefused)
 	})
 }
 
 func TestInvalidClaims(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
-	for name, changes := range map[string]members{
+	v, _ := newVerifier(t, publicKey("key-1"))
+	for name, changes := range map[string]jsonFields{
 		"C-B9 two audiences":         {"aud": []string{realm, "billing-us"}},
 		"C-B9 one audience twice":    {"aud": []string{realm, realm}},
 		"no audience":                {"aud": []string{}},
 		"an audience in two lists":   {"aud": [][]string{{realm}}},
-		"bound to a key":             {"cnf": members{"jkt": "x"}},
+		"bound to a key":             {"cnf": jsonFields{"jkt": "x"}},
 		"an unknown claim":           {"Tenant": "acme"},
 		"empty principal":            {"sub": ""},
 		"C-B5 control character":     {"jti": "a\nb"},
@@ -105,7 +105,7 @@ func TestInvalidClaims(t *testing.T) {
 		"details are text":           {"details": "{}"},
 		"C-B12 amount is rounded":    {"details": json.RawMessage(`{"amount":9007199254740993}`)},
 		"C-B12 a member twice":       {"details": json.RawMessage(`{"amount":1,"amount":2}`)},
-		"details of more than 16 kB": {"details": members{"a": strings.Repeat("a", maxDetailsSize)}},
+		"details of more than 16 kB": {"details": jsonFields{"a": strings.Repeat("a", maxDetailsSize)}},
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrInvalid) })
 	}
@@ -116,12 +116,12 @@ func TestInvalidClaims(t *testing.T) {
 	t.Run("255 bytes", func(t *testing.T) {
 		want := goodGrant()
 		want.ID = strings.Repeat("j", 255)
-		wantGrant(t, v, tokenWith(members{"jti": want.ID}), want)
+		wantGrant(t, v, tokenWith(jsonFields{"jti": want.ID}), want)
 	})
 }
 
 func TestInvalidText(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	good := tokenWith(nil)
 	parts := strings.Split(good, ".")
 	for name, token := range map[string]string{
@@ -136,14 +136,14 @@ func TestInvalidText(t *testing.T) {
 }
 
 func TestCase_CB10_OtherSpellings(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	claims := goodClaims().with(nil)
 	for name, token := range map[string]string{
 		"order of the header":        forge("key-1", `{ "typ":"pawl-grant+jwt", "kid":"key-1", "alg":"EdDSA" }`, claims),
 		"order of the claims":        forge("key-1", goodHeader().with(nil), ` {"sub":"alice", `+strings.Replace(claims[1:], `"sub":"alice",`, "", 1)),
 		"escapes":                    forge("key-1", goodHeader().with(nil), strings.Replace(claims, `"jti":"t`, `"\u006ati":"\u0074`, 1)),
-		"the audience in a list":     tokenWith(members{"aud": []string{realm}}),
-		"C-B11 order of the details": tokenWith(members{"details": json.RawMessage(`{"amount":"\u003250.00", "account":"A-1187"}`)}),
+		"the audience in a list":     tokenWith(jsonFields{"aud": []string{realm}}),
+		"C-B11 order of the details": tokenWith(jsonFields{"details": json.RawMessage(`{"amount":"\u003250.00", "account":"A-1187"}`)}),
 	} {
 		t.Run(name, func(t *testing.T) { wantGrant(t, v, token, goodGrant()) })
 	}
@@ -152,13 +152,13 @@ func TestCase_CB10_OtherSpellings(t *testing.T) {
 // TestCase_CA5_SignedAgain has tokens that an issuer signed again under the same ID. They name the same
 // grant, so the store finds the same row [A5]. C-F18: the other intent shows.
 func TestCase_CA5_SignedAgain(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"))
+	v, _ := newVerifier(t, publicKey("key-1"))
 	later := goodGrant()
 	later.IssuedAt, later.ExpiresAt = later.IssuedAt.Add(10e9), later.ExpiresAt.Add(10e9)
-	wantGrant(t, v, tokenWith(members{"iat": issuedAt + 10, "exp": issuedAt + 910}), later)
+	wantGrant(t, v, tokenWith(jsonFields{"iat": issuedAt + 10, "exp": issuedAt + 910}), later)
 	other := goodGrant()
 	other.Intent.Details = `{"account":"A-1187","amount":"999.00"}`
-	wantGrant(t, v, tokenWith(members{"details": json.RawMessage(other.Intent.Details)}), other)
+	wantGrant(t, v, tokenWith(jsonFields{"details": json.RawMessage(other.Intent.Details)}), other)
 }
 
 // TestTokensOfAnotherLibrary verifies tokens of npm's jose.
@@ -174,7 +174,7 @@ func TestTokensOfAnotherLibrary(t *testing.T) {
 	if err != nil || len(vectors.Tokens) != 4 {
 		t.Fatalf("got %d tokens, error %v, want 4", len(vectors.Tokens), err)
 	}
-	v, path := trusting(t)
+	v, path := newVerifier(t)
 	if err := os.WriteFile(path, vectors.JWKS, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestTokensOfAnotherLibrary(t *testing.T) {
 // grant.
 func FuzzClaims(f *testing.F) {
 	f.Add(goodHeader().with(nil), goodClaims().with(nil))
-	f.Add(goodHeader().with(members{"crit": []string{"b64"}}), goodClaims().with(members{
+	f.Add(goodHeader().with(jsonFields{"crit": []string{"b64"}}), goodClaims().with(jsonFields{
 		"aud": []string{realm}, "nbf": issuedAt,
 	}))
 	keys := openKeys(f)

@@ -15,13 +15,13 @@ import (
 )
 
 func TestCase_CB3_BadSignature(t *testing.T) {
-	v, _ := trusting(t, publicKey("key-1"), publicKey("key-2"))
+	v, _ := newVerifier(t, publicKey("key-1"), publicKey("key-2"))
 	header, claims := goodHeader().with(nil), goodClaims().with(nil)
 	parts := strings.Split(forge("key-1", header, claims), ".")
 	for name, token := range map[string]string{
 		"another person's key":       forge("key-3", header, claims),
 		"another key of the issuer":  forge("key-2", header, claims),
-		"the signature of other IDs": strings.Join([]string{parts[0], encode(goodClaims().with(members{"jti": "ticket-43"})), parts[2]}, "."),
+		"the signature of other IDs": strings.Join([]string{parts[0], encode(goodClaims().with(jsonFields{"jti": "ticket-43"})), parts[2]}, "."),
 		"no signature":               parts[0] + "." + parts[1] + ".",
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, v, token, driver.ErrRefused) })
@@ -30,8 +30,8 @@ func TestCase_CB3_BadSignature(t *testing.T) {
 }
 
 func TestRealmAndIssuers(t *testing.T) {
-	v, path := trusting(t, publicKey("key-1"))
-	for name, changes := range map[string]members{
+	v, path := newVerifier(t, publicKey("key-1"))
+	for name, changes := range map[string]jsonFields{
 		"C-A24 another realm":   {"aud": "billing-us"},
 		"the realm in capitals": {"aud": strings.ToUpper(realm)},
 		"an unknown issuer":     {"iss": "https://other.example"},
@@ -40,13 +40,13 @@ func TestRealmAndIssuers(t *testing.T) {
 		t.Run(name, func(t *testing.T) { wantError(t, v, tokenWith(changes), driver.ErrRefused) })
 	}
 	t.Run("an issuer signs for another one", func(t *testing.T) {
-		_, otherPath := trusting(t, publicKey("key-2"))
+		_, otherPath := newVerifier(t, publicKey("key-2"))
 		v, err := NewVerifier(realm, nil, Issuer{approvals, path}, Issuer{"https://other.example", otherPath})
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantError(t, v, tokenWith(members{"iss": "https://other.example"}), driver.ErrRefused)
-		wantError(t, v, forge("key-2", goodHeader().with(members{"kid": "key-2"}), goodClaims().with(nil)),
+		wantError(t, v, tokenWith(jsonFields{"iss": "https://other.example"}), driver.ErrRefused)
+		wantError(t, v, forge("key-2", goodHeader().with(jsonFields{"kid": "key-2"}), goodClaims().with(nil)),
 			driver.ErrRefused)
 	})
 	t.Run("the store's own issuer in another process", func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestRealmAndIssuers(t *testing.T) {
 		}
 		want := goodGrant()
 		want.Issuer = realm
-		wantGrant(t, v, tokenWith(members{"iss": realm}), want)
+		wantGrant(t, v, tokenWith(jsonFields{"iss": realm}), want)
 	})
 }
 
@@ -110,7 +110,7 @@ func TestNilAndZeroValues(t *testing.T) {
 // signRSA signs the good claims with PS256 and any length of the salt.
 func signRSA(t *testing.T, key *rsa.PrivateKey, salt int) string {
 	t.Helper()
-	input := encode(goodHeader().with(members{"alg": "PS256"})) + "." + encode(goodClaims().with(nil))
+	input := encode(goodHeader().with(jsonFields{"alg": "PS256"})) + "." + encode(goodClaims().with(nil))
 	digest := sha256.Sum256([]byte(input))
 	signature, err := rsa.SignPSS(rand.Reader, key, crypto.SHA256, digest[:], &rsa.PSSOptions{SaltLength: salt})
 	if err != nil {
@@ -124,7 +124,7 @@ func TestRSAChecksSaltLengthAndAlgorithm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, path := trusting(t, jose.JSONWebKey{Key: key.Public(), KeyID: "key-1"})
+	v, path := newVerifier(t, jose.JSONWebKey{Key: key.Public(), KeyID: "key-1"})
 	wantGrant(t, v, signRSA(t, key, rsa.PSSSaltLengthEqualsHash), goodGrant())
 	for _, salt := range []int{20, 0, 31, 33, 222} {
 		if salt != 0 { // 0 is the longest one
@@ -146,7 +146,7 @@ func TestRSAChecksSaltLengthAndAlgorithm(t *testing.T) {
 
 // TestUnreadableKeys has an issuer whose file is missing for a while.
 func TestUnreadableKeys(t *testing.T) {
-	v, path := trusting(t, publicKey("key-1"))
+	v, path := newVerifier(t, publicKey("key-1"))
 	if err := os.Rename(path, path+".away"); err != nil {
 		t.Fatal(err)
 	}
@@ -162,24 +162,24 @@ func TestUnreadableKeys(t *testing.T) {
 
 func TestEd25519HasTwoNames(t *testing.T) {
 	for _, ofToken := range []string{"EdDSA", "Ed25519"} {
-		header, claims := goodHeader().with(members{"alg": ofToken}), goodClaims().with(nil)
+		header, claims := goodHeader().with(jsonFields{"alg": ofToken}), goodClaims().with(nil)
 		key := publicKey("key-1")
 		for _, key.Algorithm = range []string{"", "EdDSA", "Ed25519"} {
-			v, _ := trusting(t, key)
+			v, _ := newVerifier(t, key)
 			wantGrant(t, v, forge("key-1", header, claims), goodGrant())
 			wantError(t, v, forge("key-2", header, claims), driver.ErrRefused)
 		}
 		key.Algorithm = "ES256"
-		v, _ := trusting(t, key)
+		v, _ := newVerifier(t, key)
 		wantError(t, v, forge("key-1", header, claims), driver.ErrRefused)
 	}
 }
 
 func TestWithoutKeyID(t *testing.T) {
-	header, claims := goodHeader().with(members{"kid": nil}), goodClaims().with(nil)
-	one, _ := trusting(t, publicKey("key-1"))
+	header, claims := goodHeader().with(jsonFields{"kid": nil}), goodClaims().with(nil)
+	one, _ := newVerifier(t, publicKey("key-1"))
 	wantGrant(t, one, forge("key-1", header, claims), goodGrant())
 	wantError(t, one, forge("key-2", header, claims), driver.ErrRefused)
-	two, _ := trusting(t, publicKey("key-1"), publicKey("key-2"))
+	two, _ := newVerifier(t, publicKey("key-1"), publicKey("key-2"))
 	wantError(t, two, forge("key-1", header, claims), driver.ErrRefused)
 }

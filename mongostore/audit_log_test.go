@@ -13,8 +13,8 @@ import (
 
 // noChangeWithoutEntry makes MongoDB refuse each entry [L1].
 func noChangeWithoutEntry(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{wait: noWait})
-	ctx, n := t.Context(), keyed(s, "k")
+	s, _ := openFaulty(t, uri, Options{wait: noWait})
+	ctx, n := t.Context(), keyedOp(s, "k")
 	must.Succeed(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
 	must.Succeed(t, s.Guard(ctx, []string{"other"}))
 	must.Succeed(t, errorOf(s.RaiseEpoch(ctx)))
@@ -27,7 +27,7 @@ func noChangeWithoutEntry(t *testing.T, uri string) {
 		wantError(t, err, driver.ErrMisconfigured, "a unique index") // the store's regular check can find it first
 	}
 	must.Succeed(t, runCommand(ctx, s.db, doc("dropIndexes", s.options.Collection, "index", "one"), nil))
-	s, _ = openWired(t, uri, Options{})
+	s, _ = openFaulty(t, uri, Options{})
 	guarded, err := s.Guarded(ctx)
 	if k := find(t, s, n); err != nil || k.Operation.Erased != nil || k.Epoch.Number != 1 || len(guarded) != 1 {
 		t.Errorf("got %+v and the guarded kinds %q, error = %v", k, guarded, err)
@@ -35,12 +35,12 @@ func noChangeWithoutEntry(t *testing.T, uri string) {
 }
 
 func recordedTimings(t *testing.T, uri string) { // [L1]
-	openWired(t, uri, Options{Timings: timings.Timings{PurgeMargin: time.Minute}})
+	openFaulty(t, uri, Options{Timings: timings.Timings{PurgeMargin: time.Minute}})
 	for range 2 {
 		o := Options{Timings: timings.Timings{PurgeMargin: time.Hour}, AdoptTimings: true, wait: noWait}
 		must.Succeed(t, Migrate(driver.WithActor(t.Context(), "nina"), uri, &o))
 	}
-	s, _ := openWired(t, uri, Options{})
+	s, _ := openFaulty(t, uri, Options{})
 	page, err := s.AdminLog(t.Context(), driver.AdminFilter{})
 	if err != nil || len(page.Items) != 1 || page.Items[0].By != "nina" ||
 		page.Items[0].Change != "PurgeMargin from 1m0s to 1h0m0s" {

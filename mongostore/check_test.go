@@ -18,8 +18,8 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// refused checks that Open and Inspect both say what to change.
-func refused(t *testing.T, uri string, o Options, advice string) {
+// wantOpenError checks that Open and Inspect both say what to change.
+func wantOpenError(t *testing.T, uri string, o Options, advice string) {
 	t.Helper()
 	wantError(t, errorOf(Open(t.Context(), uri, &o)), driver.ErrMisconfigured, advice)
 	if f, err := Inspect(t.Context(), uri, &o); err != nil || f.Guarantee != "" ||
@@ -28,11 +28,11 @@ func refused(t *testing.T, uri string, o Options, advice string) {
 	}
 }
 
-// stops waits until a running instance admits nothing.
-func stops(t *testing.T, s *Store) {
+// awaitRejection waits until a running instance admits nothing.
+func awaitRejection(t *testing.T, s *Store) {
 	t.Helper()
-	mongotest.Lab{TB: t}.Await("the instance stops", func() error {
-		if _, _, err := s.Admit(t.Context(), keyed(s, "key")); !errors.Is(err, driver.ErrMisconfigured) {
+	mongotest.Launcher{TB: t}.Await("the instance stops", func() error {
+		if _, _, err := s.Admit(t.Context(), keyedOp(s, "key")); !errors.Is(err, driver.ErrMisconfigured) {
 			return errors.Join(err, errors.New("it isn't refused"))
 		}
 		return nil
@@ -53,25 +53,25 @@ func unsafeCollections(t *testing.T, uri string) { // [A11, P2]
 	} {
 		tests[advice] = func(t *testing.T) {
 			o := Options{Collection: command[0].Value.(string), Timings: timings.Timings{AdmissionBound: time.Minute}}
-			s, _ := openWired(t, uri, o)
-			admit(t, s, keyed(s, "key"))
+			s, _ := openFaulty(t, uri, o)
+			admit(t, s, keyedOp(s, "key"))
 			must.Succeed(t, runCommand(t.Context(), s.db, command, nil))
 			if r, err := s.Purge(t.Context(), 1); command[0].Key == "collMod" && err == nil && r.Held == "" {
 				t.Error("purge isn't held")
 			}
-			refused(t, uri, o, advice)
-			stops(t, s)
+			wantOpenError(t, uri, o, advice)
+			awaitRejection(t, s)
 		}
 	}
-	together(t, tests)
+	runParallel(t, tests)
 }
 
 func otherSettings(t *testing.T, uri string) { // [A1, P1]
 	ids := make(chan [16]byte, 3)
-	create := func(t *testing.T) { s, _ := openWired(t, uri, Options{}); ids <- s.identity.StoreID }
-	together(t, map[string]func(*testing.T){"a": create, "b": create, "c": create})
+	create := func(t *testing.T) { s, _ := openFaulty(t, uri, Options{}); ids <- s.identity.StoreID }
+	runParallel(t, map[string]func(*testing.T){"a": create, "b": create, "c": create})
 	close(ids)
-	old, _ := openWired(t, uri, Options{})
+	old, _ := openFaulty(t, uri, Options{})
 	for id := range ids {
 		if id != old.identity.StoreID {
 			t.Error("instances that started together created different stores")
@@ -81,11 +81,11 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 		Timings: timings.Timings{MaxGrantLifetime: 1000 * time.Hour},
 		now:     func() time.Time { return time.Now().Add(time.Hour) },
 	}
-	refused(t, uri, Options{Realm: "other"}, "the configured realm")
-	refused(t, uri, longer, "--adopt-timings")
+	wantOpenError(t, uri, Options{Realm: "other"}, "the configured realm")
+	wantOpenError(t, uri, longer, "--adopt-timings")
 	longer.AdoptTimings = true
-	s, _ := openWired(t, uri, longer)
-	stops(t, old)
+	s, _ := openFaulty(t, uri, longer)
+	awaitRejection(t, old)
 	n := signed(t, s, "ticket", 1000*time.Hour)
 	if _, ok, err := s.Admit(t.Context(), n); ok || err != nil {
 		t.Errorf("a long grant from before the change: admitted = %v, error = %v", ok, err)
@@ -109,7 +109,7 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 			waits = append(waits, d)
 			return nil
 		}
-		openWired(t, uri, o)
+		openFaulty(t, uri, o)
 	}
 	if len(waits) != 1 || waits[0] != s.maxWriteDelay() {
 		t.Errorf("the changes of the leeway waited for %v, want only the last one to wait for %v",
@@ -118,16 +118,16 @@ func otherSettings(t *testing.T, uri string) { // [A1, P1]
 }
 
 func otherShardKey(t *testing.T, routers, shards []*mongotest.Server) { // [A2, A11]
-	routers[0].Insist(`{"shardCollection": "other.pawl", "key": {"operation.caller.tenant": 1}}`)
-	refused(t, "mongodb://"+routers[0].Address+"/other", Options{}, "reshardCollection")
-	refused(t, mongotest.URI(shards[0]), Options{}, "connect to the routers")
+	routers[0].RetryCommand(`{"shardCollection": "other.pawl", "key": {"operation.caller.tenant": 1}}`)
+	wantOpenError(t, "mongodb://"+routers[0].Address+"/other", Options{}, "reshardCollection")
+	wantOpenError(t, mongotest.URI(shards[0]), Options{}, "connect to the routers")
 }
 
 func TestStandaloneServerIsRejected(t *testing.T) {
 	t.Parallel()
-	server := mongotest.Lab{TB: t}.Mongod()
-	server.Insist(`{"ping": 1}`)
-	refused(t, mongotest.URI(server), Options{}, "--replSet")
+	server := mongotest.Launcher{TB: t}.StartMongod()
+	server.RetryCommand(`{"ping": 1}`)
+	wantOpenError(t, mongotest.URI(server), Options{}, "--replSet")
 	server.Kill()
 	wantError(t, errorOf(Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=50", nil)),
 		driver.ErrUnavailable, "reachable")
@@ -135,10 +135,10 @@ func TestStandaloneServerIsRejected(t *testing.T) {
 
 func TestSetThatIsNotInitiated(t *testing.T) {
 	t.Parallel()
-	server := mongotest.Lab{TB: t}.Mongod("--replSet=set")
-	server.Insist(`{"ping": 1}`)
+	server := mongotest.Launcher{TB: t}.StartMongod("--replSet=set")
+	server.RetryCommand(`{"ping": 1}`)
 	// On a busy machine, the driver may not have seen the server yet.
-	mongotest.Lab{TB: t}.Await("the error names rs.initiate()", func() error {
+	mongotest.Launcher{TB: t}.Await("the error names rs.initiate()", func() error {
 		_, err := Open(t.Context(), mongotest.URI(server)+"?serverSelectionTimeoutMS=200", nil)
 		if errors.Is(err, driver.ErrUnavailable) && strings.Contains(err.Error(), "rs.initiate()") {
 			return nil
@@ -150,20 +150,20 @@ func TestSetThatIsNotInitiated(t *testing.T) {
 // TestRolesAndJournal runs a server that checks rights.
 func TestRolesAndJournal(t *testing.T) { // [A11]
 	t.Parallel()
-	lab, key := mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
+	lab, key := mongotest.Launcher{TB: t}, filepath.Join(t.TempDir(), "key")
 	must.Succeed(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
 	server := lab.Set("set", 1, "--keyFile="+key).Members[0]
 	as := func(user string) string { return "mongodb://" + user + "@" + server.Address + "/shop?authSource=admin" }
-	server.Insist(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
+	server.RetryCommand(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
 	server.Client = lab.Connect(as("root:p"))
-	server.Insist(`{"createUser": "pawl", "pwd": "p", "roles": [{"role": "readWrite", "db": "shop"}]}`)
+	server.RetryCommand(`{"createUser": "pawl", "pwd": "p", "roles": [{"role": "readWrite", "db": "shop"}]}`)
 	wantError(t, errorOf(Open(t.Context(), as("pawl:wrong"), nil)), driver.ErrMisconfigured, "password")
 	wantError(t, errorOf(Open(t.Context(), as("pawl:p"), nil)), driver.ErrMisconfigured, "clusterMonitor")
-	server.Insist(`{"grantRolesToUser": "pawl", "roles": ["clusterMonitor"]}`)
+	server.RetryCommand(`{"grantRolesToUser": "pawl", "roles": ["clusterMonitor"]}`)
 	transactions(t, as("pawl:p"))
-	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], `+
+	server.RetryCommand(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], `+
 		`"writeConcernMajorityJournalDefault": false}}`, server.Address)
-	refused(t, as("pawl:p"), Options{}, "rs.reconfig")
+	wantOpenError(t, as("pawl:p"), Options{}, "rs.reconfig")
 }
 
 func TestInvalidAddresses(t *testing.T) { // [S2]

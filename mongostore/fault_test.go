@@ -22,7 +22,7 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-func keyed(s *Store, key string) driver.NewOperation {
+func keyedOp(s *Store, key string) driver.NewOperation {
 	return driver.NewOperation{
 		StoreID: s.identity.StoreID, ID: uuid.NewSHA1(uuid.Nil, []byte(key)),
 		Use: driver.Use{Name: key}, Intent: driver.Intent{Kind: "credit", Details: "{}"},
@@ -32,7 +32,7 @@ func keyed(s *Store, key string) driver.NewOperation {
 
 // signed returns a request under the earliest grant of another issuer that the store accepts.
 func signed(t *testing.T, s *Store, name string, lifetime time.Duration) driver.NewOperation {
-	n := keyed(s, name)
+	n := keyedOp(s, name)
 	n.Use.Issuer, n.Terms, n.IssuedAt = "issuer", driver.TermsSigned, find(t, s, n).Epoch.Since
 	n.ExpiresAt = n.IssuedAt.Add(lifetime)
 	return n
@@ -69,8 +69,9 @@ func wantError(t *testing.T, err error, class driver.Class, text string) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// together runs subtests at the same time. They mostly wait, and t.Parallel would run only as many as there are cores.
-func together(t *testing.T, tests map[string]func(*testing.T)) {
+// runParallel runs subtests at the same time. They mostly wait, and t.Parallel would run only as many as there are
+// cores.
+func runParallel(t *testing.T, tests map[string]func(*testing.T)) {
 	var running sync.WaitGroup
 	for name, test := range tests {
 		running.Go(func() { t.Run(name, test) })
@@ -85,8 +86,8 @@ func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 			o := Options{Collection: uuid.NewString(), Timings: timings.Timings{
 				AdmissionBound: bound, ClockStepBound: timings.None, AdmissionLeeway: timings.None,
 			}}
-			other, _ := openWired(t, uri, o)
-			s, w := openWired(t, uri, o)
+			other, _ := openFaulty(t, uri, o)
+			s, w := openFaulty(t, uri, o)
 			n := signed(t, s, "ticket", 0)
 			n.ExpiresAt = find(t, s, n).Now.Add(lifetime)
 			w.keeping.Store(new("bulkWrite"))
@@ -99,7 +100,7 @@ func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 		}
 	}
 	ctx, kinds := t.Context(), []string{"credit"}
-	together(t, map[string]func(*testing.T){
+	runParallel(t, map[string]func(*testing.T){
 		"nothing":     late(time.Minute, time.Hour, true, func(*Store) error { return nil }),
 		"its expiry":  late(time.Minute, 4*time.Second, false, func(*Store) error { return sleep(ctx, 5100*time.Millisecond) }),
 		"a new epoch": late(3*time.Second, time.Hour, false, func(s *Store) error { return errorOf(s.RaiseEpoch(ctx)) }),
@@ -114,10 +115,10 @@ func lateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 
 // wrongClock gives an instance the reading that a router with a wrong clock returns.
 func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
-	s, _ := openWired(t, uri, Options{})
-	ctx, n := t.Context(), keyed(s, "settled")
+	s, _ := openFaulty(t, uri, Options{})
+	ctx, n := t.Context(), keyedOp(s, "settled")
 	must.Succeed(t, errorOf(s.Report(ctx, success(admit(t, s, n)))))
-	open := admit(t, s, keyed(s, "open"))
+	open := admit(t, s, keyedOp(s, "open"))
 	shift := func(d time.Duration) {
 		r, err := s.readSettings(ctx)
 		must.Succeed(t, err)
@@ -126,7 +127,7 @@ func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
 		s.lastSnapshot.Store(r)
 	}
 	shift(100 * 24 * time.Hour)
-	_, _, err := s.Admit(ctx, keyed(s, "new"))
+	_, _, err := s.Admit(ctx, keyedOp(s, "new"))
 	wantError(t, err, driver.ErrNotConfirmed, "ClockStepBound")
 	wantError(t, errorOf(s.Report(ctx, success(open))), driver.ErrUnavailable, "ClockStepBound")
 	wantError(t, errorOf(s.TakeOver(ctx, driver.Stalled{Limit: 1}, func(
@@ -137,7 +138,7 @@ func wrongClock(t *testing.T, uri string) { // [A4, P1, P2]
 	wantError(t, errorOf(s.Purge(ctx, 10)), driver.ErrUnavailable, "ClockStepBound")
 
 	shift(-time.Hour)
-	admit(t, s, keyed(s, "new"))
+	admit(t, s, keyedOp(s, "new"))
 	wantError(t, s.drainWrites(ctx), driver.ErrMisconfigured, "correct the clocks")
 	if r, err := s.Purge(ctx, 10); err != nil || r.Held == "" || find(t, s, n).Operation == nil {
 		t.Errorf("purge returned %+v and the error %v, want it to be held, and the operation to remain", r, err)
@@ -150,10 +151,10 @@ func openTransaction(t *testing.T, uri string) { // [Q5]
 		Timings: timings.Timings{AdmissionBound: time.Minute},
 		wait:    func(context.Context, time.Duration) error { return nil },
 	}
-	s, _ := openWired(t, uri, o)
+	s, _ := openFaulty(t, uri, o)
 	for _, kind := range []string{"first", "after the seats were deleted"} {
 		must.Succeed(t, s.InTx(t.Context(), func(ctx context.Context, _ *mongo.Database, in driver.Writer) error {
-			admit(t, in, keyed(s, kind))
+			admit(t, in, keyedOp(s, kind))
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			wantError(t, s.Guard(ctx, []string{kind}), driver.ErrUnavailable, "")
@@ -173,11 +174,11 @@ func pin(s *Store) {
 // nothingWritten checks that an error has a reason only if its request didn't leave the process.
 func nothingWritten(t *testing.T, uri string) {
 	uri = regexp.MustCompile(`,[^/]*`).ReplaceAllString(uri, "") // a second router would still have a connection
-	s, w := openWired(t, uri, Options{client: options.Client().SetServerSelectionTimeout(time.Second)})
-	admit(t, s, keyed(s, "for a reading"))
+	s, w := openFaulty(t, uri, Options{client: options.Client().SetServerSelectionTimeout(time.Second)})
+	admit(t, s, keyedOp(s, "for a reading"))
 	pin(s)
 	reason := func() string {
-		_, _, err := s.Admit(t.Context(), keyed(s, "key"))
+		_, _, err := s.Admit(t.Context(), keyedOp(s, "key"))
 		return driver.ReasonOf(err)
 	}
 	w.refuse.Store(true)
@@ -191,7 +192,7 @@ func nothingWritten(t *testing.T, uri string) {
 // busyTransactions checks that the store's own writes get a connection, however many functions wait for a response.
 func busyTransactions(t *testing.T, uri string) {
 	for size, want := range map[string]int{"1": 1, "4": 3} {
-		s, w := openWired(t, uri+"?maxPoolSize="+size,
+		s, w := openFaulty(t, uri+"?maxPoolSize="+size,
 			Options{Timings: timings.Timings{AdmissionBound: 30 * time.Second}})
 		const transactions = 8
 		entered, release := make(chan bool, 2*transactions), make(chan struct{})
@@ -223,7 +224,7 @@ func busyTransactions(t *testing.T, uri string) {
 			}
 		}
 		equal(t, "the functions that are running", running, want)
-		o, _, err := s.Admit(t.Context(), keyed(s, size))
+		o, _, err := s.Admit(t.Context(), keyedOp(s, size))
 		if err == nil {
 			_, err = s.Report(t.Context(), success(o))
 		}
@@ -235,7 +236,7 @@ func busyTransactions(t *testing.T, uri string) {
 
 // slowLists checks that the store's own writes get a connection, however many lists wait for a response.
 func slowLists(t *testing.T, uri string) {
-	s, w := openWired(t, uri+"?maxPoolSize=4", Options{})
+	s, w := openFaulty(t, uri+"?maxPoolSize=4", Options{})
 	const lists = 8
 	sent, release := make(chan bool, 2*lists), make(chan struct{})
 	w.stall.Store(new(func() {
@@ -256,7 +257,7 @@ func slowLists(t *testing.T, uri string) {
 		}
 	}
 	equal(t, "the lists that hold a connection", running, 1)
-	_, _, err := s.Admit(t.Context(), keyed(s, "beside lists"))
+	_, _, err := s.Admit(t.Context(), keyedOp(s, "beside lists"))
 	close(release)
 	all.Wait()
 	must.Succeed(t, err)
@@ -264,8 +265,8 @@ func slowLists(t *testing.T, uri string) {
 
 // oldReading checks that a write that arrives after AdmissionBound is refused only if it is an admission.
 func oldReading(t *testing.T, uri string) { // [P2]
-	s, _ := openWired(t, uri, Options{})
-	ctx, o := t.Context(), admit(t, s, keyed(s, "owned"))
+	s, _ := openFaulty(t, uri, Options{})
+	ctx, o := t.Context(), admit(t, s, keyedOp(s, "owned"))
 	r, err := s.readSettings(ctx)
 	must.Succeed(t, err)
 	const age = 8
@@ -273,7 +274,7 @@ func oldReading(t *testing.T, uri string) { // [P2]
 	r.Cluster.T -= age
 	r.sent = r.sent.Add(time.Hour) // so that it stays in use
 	s.lastSnapshot.Store(r)
-	_, _, err = s.Admit(ctx, keyed(s, "new"))
+	_, _, err = s.Admit(ctx, keyedOp(s, "new"))
 	wantError(t, err, driver.ErrNotConfirmed, "too late")
 	must.Succeed(t, s.Change(ctx, o.ID, func(driver.Operation, time.Time) (driver.Change, error) {
 		return driver.Change{}, nil
@@ -283,8 +284,8 @@ func oldReading(t *testing.T, uri string) { // [P2]
 
 // lostCollection repeats a used key before the instance has read the settings again.
 func lostCollection(t *testing.T, uri string) { // [A1, A2]
-	s, _ := openWired(t, uri, Options{})
-	ctx, n := t.Context(), keyed(s, "used")
+	s, _ := openFaulty(t, uri, Options{})
+	ctx, n := t.Context(), keyedOp(s, "used")
 	admit(t, s, n)
 	pin(s)
 	for _, harm := range []func() error{
@@ -304,10 +305,10 @@ func lostCollection(t *testing.T, uri string) { // [A1, A2]
 
 // idleClusterTime reports under a reading that is ahead of the last write's second, as it is on an idle server.
 func idleClusterTime(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{
+	s, _ := openFaulty(t, uri, Options{
 		Timings: timings.Timings{ClockStepBound: timings.None, AdmissionBound: time.Minute},
 	})
-	o := admit(t, s, keyed(s, "key"))
+	o := admit(t, s, keyedOp(s, "key"))
 	r, err := s.readSettings(t.Context())
 	must.Succeed(t, err)
 	r.Clock, r.sent, r.received = bson.DateTime(r.Cluster.T+1)*1000, r.sent.Add(time.Hour), time.Now()
@@ -318,28 +319,28 @@ func idleClusterTime(t *testing.T, uri string) {
 
 // resharded checks that a running instance follows its rows into a new collection.
 func resharded(t *testing.T, routers []*mongotest.Server) { // [A2]
-	s, _ := openWired(t, mongotest.URI(routers...), Options{})
-	used, before := admit(t, s, keyed(s, "used")), s.deployment.Load().collection
-	routers[0].Insist(`{"reshardCollection": %q, "key": {"_id": "hashed"}, `+
+	s, _ := openFaulty(t, mongotest.URI(routers...), Options{})
+	used, before := admit(t, s, keyedOp(s, "used")), s.deployment.Load().collection
+	routers[0].RetryCommand(`{"reshardCollection": %q, "key": {"_id": "hashed"}, `+
 		`"forceRedistribution": true, "demoMode": true, "numInitialChunks": 1}`, s.namespace())
 	must.Succeed(t, errorOf(s.Check(t.Context())))
 	equal(t, "the collection is the same", s.deployment.Load().collection.Equal(before), false)
-	admit(t, s, keyed(s, "new"))
-	equal(t, "the earlier operation", find(t, s, keyed(s, "used")).Operation, &used)
+	admit(t, s, keyedOp(s, "new"))
+	equal(t, "the earlier operation", find(t, s, keyedOp(s, "used")).Operation, &used)
 }
 
 const failPoints = "--setParameter=enableTestCommands=1"
 
 func TestWithoutMajority(t *testing.T) {
 	t.Parallel()
-	set := mongotest.Lab{TB: t}.Set("set", 2, failPoints)
+	set := mongotest.Launcher{TB: t}.Set("set", 2, failPoints)
 	withoutMajority(t, set, set.Members)
 }
 
 func TestTortureWithoutMajority(t *testing.T) {
 	needTorture(t)
-	lab := mongotest.Lab{TB: t}
-	set, routers := lab.Set("shard", 2, failPoints, "--shardsvr"), lab.Routers(1)
+	lab := mongotest.Launcher{TB: t}
+	set, routers := lab.Set("shard", 2, failPoints, "--shardsvr"), lab.StartRouters(1)
 	routers[0].AddShard(set)
 	withoutMajority(t, set, routers)
 }
@@ -350,9 +351,9 @@ func unconfirmedGroup(t *testing.T, s *Store, primary *mongotest.Server) {
 	must.Succeed(t, err)
 	w, err := s.encode(doc("insert", 0, "document", row{ID: uuid.New(), Seal: v.seal()}))
 	must.Succeed(t, err)
-	primary.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+	primary.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["bulkWrite", "insert"], "failInternalCommands": true, "writeConcernError": {"code": 64, "errmsg": "no majority"}}}`)
-	defer primary.Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`)
+	defer primary.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "off"}`)
 	if outcomes, err := s.writeBatch(t.Context(), []writeOp{w, w}); !hasCode(err, 64) {
 		t.Errorf("got the outcomes %v and the error %v, want the primary's error", outcomes, err)
 	}
@@ -360,23 +361,23 @@ func unconfirmedGroup(t *testing.T, s *Store, primary *mongotest.Server) {
 
 // withoutMajority has a primary that no other member follows, like one that doesn't know yet that it was replaced.
 func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Server) { // [A3, A6, A11, A13]
-	primary := set.Whole()
-	s, _ := openWired(t, mongotest.URI(servers...)+"?w=1&journal=false&readConcernLevel=local&readPreference=nearest",
+	primary := set.AwaitHealthy()
+	s, _ := openFaulty(t, mongotest.URI(servers...)+"?w=1&journal=false&readConcernLevel=local&readPreference=nearest",
 		Options{wait: noWait})
-	ctx, old, n := t.Context(), admit(t, s, keyed(s, "old")), keyed(s, "new")
+	ctx, old, n := t.Context(), admit(t, s, keyedOp(s, "old")), keyedOp(s, "new")
 	book := func(key string) error {
-		_, _, err := s.PerformTx(ctx, keyed(s, key),
+		_, _, err := s.PerformTx(ctx, keyedOp(s, key),
 			func(context.Context, *mongo.Database, driver.Operation) ([]byte, error) { return []byte{}, nil })
 		return err
 	}
 	must.Succeed(t, book("for a seat"))
 	must.Succeed(t, s.RequireCounting(ctx))
-	equal(t, "the first place", takePlace(t, s, "first", 1), true)
+	equal(t, "the first place", takeSlot(t, s, "first", 1), true)
 	unconfirmedGroup(t, s, primary)
 	pin(s)
 	for _, m := range set.Members {
 		if m != primary {
-			m.Insist(`{"configureFailPoint": "stopReplProducer", "mode": "alwaysOn"}`)
+			m.RetryCommand(`{"configureFailPoint": "stopReplProducer", "mode": "alwaysOn"}`)
 		}
 	}
 	fails := func(class driver.Class, call func() error) func(*testing.T) {
@@ -396,7 +397,7 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 		"the settings":  fails(driver.ErrUnavailable, func() error { return classify(errorOf(s.freshView(ctx)), driver.ErrUnavailable) }),
 	}
 	for name, count := range map[string]byte{"a full count": 0, "a new count": 1} {
-		p := placeFor(s, "second", 1)
+		p := slotFor(s, "second", 1)
 		p.Count[0] = count
 		tests[name] = fails(driver.ErrUnavailable, func() error { return errorOf(s.TakePlace(ctx, p)) })
 	}
@@ -409,7 +410,7 @@ func withoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Serve
 	for i, id := range ids {
 		tests[fmt.Sprint("read ", i)] = fails(driver.ErrUnavailable, func() error { return errorOf(s.Find(ctx, id)) })
 	}
-	together(t, tests)
+	runParallel(t, tests)
 	if page, err := s.Operations(ctx, driver.Filter{}); len(page.Items) < 3 {
 		t.Errorf("the primary has %d operations, want also one that no majority has; error = %v", len(page.Items), err)
 	}

@@ -92,7 +92,7 @@ func (s *Store) findDueNotifications(
 		filter bson.D
 	}{
 		{driver.EventWaiting, doc("phase", phaseEscalated)},
-		{driver.EventDuplicateSuspected, marked()},
+		{driver.EventDuplicateSuspected, duplicateFilter()},
 		{driver.EventSettled, doc("phase", phaseSettled, "since", doc("$gte", v.NoticesSince))},
 	} {
 		if err == nil && slices.Contains(events, e.event) {
@@ -106,8 +106,8 @@ func (s *Store) findDueNotifications(
 	return rows, due, err
 }
 
-// marked selects the operations that are flagged as suspected duplicates.
-func marked() bson.D { return doc("operation.marks", doc("$gt", 0)) }
+// duplicateFilter selects the operations that are flagged as suspected duplicates.
+func duplicateFilter() bson.D { return doc("operation.marks", doc("$gt", 0)) }
 
 // initNoticesSince sets NoticesSince the first time that a sender requests events about settled operations, so
 // that older settlements cause no notifications. It updates v.

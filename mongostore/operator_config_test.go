@@ -21,7 +21,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-func says(t *testing.T, texts []string, word string) {
+func wantText(t *testing.T, texts []string, word string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(texts, "\n"), word) {
 		t.Errorf("%q doesn't say %q", texts, word)
@@ -29,7 +29,7 @@ func says(t *testing.T, texts []string, word string) {
 }
 
 func tryAdmit(ctx context.Context, s *Store, key string) error {
-	_, _, err := s.Admit(ctx, keyed(s, key))
+	_, _, err := s.Admit(ctx, keyedOp(s, key))
 	return err
 }
 
@@ -37,7 +37,7 @@ func tryAdmit(ctx context.Context, s *Store, key string) error {
 // the driver may not have seen the server in time.
 func awaitError(t *testing.T, uri string, o *Options, class driver.Class, word string) {
 	t.Helper()
-	mongotest.Lab{TB: t}.Await("the error says "+word, func() error {
+	mongotest.Launcher{TB: t}.Await("the error says "+word, func() error {
 		err := Migrate(t.Context(), uri, o)
 		if errors.Is(err, class) && strings.Contains(err.Error(), word) {
 			return nil
@@ -48,9 +48,9 @@ func awaitError(t *testing.T, uri string, o *Options, class driver.Class, word s
 
 // failCommand makes a server refuse a command with a code, until end is called.
 func failCommand(server *mongotest.Server, command string, code int) (end func()) {
-	server.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+	server.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": [%q], "errorCode": %d}}`, command, code)
-	return func() { server.Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`) }
+	return func() { server.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "off"}`) }
 }
 
 func mustExist(t *testing.T, uri string) { // [A1]
@@ -59,21 +59,21 @@ func mustExist(t *testing.T, uri string) { // [A1]
 		MustExist: true,
 		Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
-	refused(t, uri, o, "has no store")
+	wantOpenError(t, uri, o, "has no store")
 	wantError(t, Migrate(t.Context(), uri, &o), driver.ErrMisconfigured, "has no store")
 	must.Succeed(t, Migrate(t.Context(), uri, &Options{Logger: o.Logger}))
 	equal(t, "the warnings about a new store", strings.Count(log.String(), "created a new store"), 1)
 
-	s, _ := openWired(t, uri, o)
+	s, _ := openFaulty(t, uri, o)
 	must.Succeed(t, errorOf(s.db.Collection("pawl").DeleteMany(t.Context(), doc())))
-	refused(t, uri, o, "has no store")
+	wantOpenError(t, uri, o, "has no store")
 	must.Succeed(t, s.db.Collection("pawl").Drop(t.Context()))
-	refused(t, uri, o, "has no store")
+	wantOpenError(t, uri, o, "has no store")
 }
 
 // halfAChange interrupts each change that has a second step.
 func halfAChange(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{wait: func(context.Context, time.Duration) error { return context.Canceled }})
+	s, _ := openFaulty(t, uri, Options{wait: func(context.Context, time.Duration) error { return context.Canceled }})
 	ctx := t.Context()
 	wantError(t, errorOf(s.RaiseEpoch(ctx)), driver.ErrUnavailable, "grants are invalidated")
 	wantError(t, s.Guard(ctx, []string{"credit"}), driver.ErrUnavailable, "now require approval")
@@ -83,12 +83,12 @@ func halfAChange(t *testing.T, uri string) {
 
 // newCollection writes the first document of a collection. That works only if the operation's row is on the same shard.
 func newCollection(t *testing.T, routers []*mongotest.Server) {
-	s, _ := openWired(t, mongotest.URI(routers...), Options{})
+	s, _ := openFaulty(t, mongotest.URI(routers...), Options{})
 	for i := range 50 {
 		name := fmt.Sprint("ledger", i)
 		book := func() (err error) {
-			mongotest.Lab{TB: t}.Await("the error isn't one to repeat", func() error {
-				err = bookRow(t.Context(), s, s.db.Collection(name), name, nil)
+			mongotest.Launcher{TB: t}.Await("the error isn't one to repeat", func() error {
+				err = admitInTx(t.Context(), s, s.db.Collection(name), name, nil)
 				if errors.Is(err, driver.ErrNotConfirmed) {
 					return err
 				}
@@ -109,10 +109,10 @@ func newCollection(t *testing.T, routers []*mongotest.Server) {
 // An error that a repeated request would get too says so, and names its cause.
 func TestPermanentErrorsNameTheirCause(t *testing.T) {
 	t.Parallel()
-	ctx, lab := t.Context(), mongotest.Lab{TB: t}
+	ctx, lab := t.Context(), mongotest.Launcher{TB: t}
 	server := lab.Set("set", 1, failPoints).Members[0]
 	at := "mongodb://" + server.Address
-	s, _ := openWired(t, at+"/shop", Options{})
+	s, _ := openFaulty(t, at+"/shop", Options{})
 	wantError(t, Migrate(ctx, at+"/Shop", nil), driver.ErrMisconfigured, "DatabaseDifferCase")
 	wantError(t, Migrate(ctx, at+"/shop?loadBalanced=true", nil), driver.ErrMisconfigured, "loadBalanced")
 	user := "mongodb://app:hunter2@" + server.Address + "/shop?authMechanism="
@@ -130,7 +130,7 @@ func TestPermanentErrorsNameTheirCause(t *testing.T) {
 	wantError(t, Migrate(ctx, at+"/half", nil), driver.ErrMisconfigured, "has created the collection half.pawl")
 	end()
 
-	owned := admit(t, s, keyed(s, "owned"))
+	owned := admit(t, s, keyedOp(s, "owned"))
 	end = failCommand(server, "bulkWrite", 14031)
 	wantError(t, tryAdmit(ctx, s, "key"), driver.ErrMisconfigured, "OutOfDiskSpace")
 	wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "OutOfDiskSpace")
@@ -150,7 +150,7 @@ func TestPermanentErrorsNameTheirCause(t *testing.T) {
 	wantError(t, tryAdmit(ctx, s, "key"), driver.ErrNotConfirmed, "LockTimeout")
 	end()
 
-	server.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+	server.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["bulkWrite"], "writeConcernError": {"code": 8000, "errmsg": "after the write"}}}`)
 	wantError(t, tryAdmit(ctx, s, "key"), driver.ErrNotConfirmed, "AtlasError") // [A6]
 }
@@ -158,69 +158,72 @@ func TestPermanentErrorsNameTheirCause(t *testing.T) {
 // TestTrustedDeploymentAndWriteBlock runs a server that checks rights.
 func TestTrustedDeploymentAndWriteBlock(t *testing.T) { // [A1, A11]
 	t.Parallel()
-	ctx, lab, key := t.Context(), mongotest.Lab{TB: t}, filepath.Join(t.TempDir(), "key")
+	ctx, lab, key := t.Context(), mongotest.Launcher{TB: t}, filepath.Join(t.TempDir(), "key")
 	must.Succeed(t, os.WriteFile(key, []byte("theMembersKey"), 0o600))
 	server := lab.Set("set", 1, "--keyFile="+key, failPoints).Members[0]
 	as := func(user string) string {
 		return "mongodb://" + user + ":p@" + server.Address + "/shop?authSource=admin"
 	}
 	const trust = "&pawl_trust_deployment=true"
-	server.Insist(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
+	server.RetryCommand(`{"createUser": "root", "pwd": "p", "roles": ["root"]}`)
 	server.Client = lab.Connect(as("root"))
-	server.Insist(`{"createUser": "app", "pwd": "p", "roles": [{"role": "readWrite", "db": "shop"}]}`)
+	server.RetryCommand(`{"createUser": "app", "pwd": "p", "roles": [{"role": "readWrite", "db": "shop"}]}`)
 
 	wantError(t, errorOf(Open(ctx, as("app"), nil)), driver.ErrMisconfigured, "pawl_trust_deployment=true")
 	wantError(t, errorOf(Open(ctx, as("app")+trust+"ish", nil)), driver.ErrMisconfigured, "true or false")
 	transactions(t, as("app")+trust)
-	server.Insist(`{"createUser": "reader", "pwd": "p", "roles": [{"role": "read", "db": "shop"}, "clusterMonitor"]}`)
-	reader, _ := openWired(t, as("reader"), Options{})
+	server.RetryCommand(
+		`{"createUser": "reader", "pwd": "p", "roles": [{"role": "read", "db": "shop"}, "clusterMonitor"]}`)
+	reader, _ := openFaulty(t, as("reader"), Options{})
 	wantError(t, errorOf(reader.Check(ctx)), driver.ErrMisconfigured, "readWrite")
-	app, _ := openWired(t, as("app")+trust, Options{})
+	app, _ := openFaulty(t, as("app")+trust, Options{})
 	f, err := app.Check(ctx)
 	must.Succeed(t, err)
-	says(t, f.Declared, "writeConcernMajorityJournalDefault")
-	says(t, f.Declared, "isn't part of a sharded cluster")
+	wantText(t, f.Declared, "writeConcernMajorityJournalDefault")
+	wantText(t, f.Declared, "isn't part of a sharded cluster")
 
 	end := failCommand(server, "replSetGetConfig", codeAtlas) // as Atlas's free and Flex clusters do
 	wantError(t, errorOf(Open(ctx, as("root"), nil)), driver.ErrMisconfigured, "replSetGetConfig")
-	root, _ := openWired(t, as("root")+trust, Options{})
+	root, _ := openFaulty(t, as("root")+trust, Options{})
 	end()
 
-	server.Insist(`{"setUserWriteBlockMode": 1, "global": true}`)
+	server.RetryCommand(`{"setUserWriteBlockMode": 1, "global": true}`)
 	for _, s := range []*Store{app, root} {
 		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "UserWritesBlocked")
 		wantError(t, tryAdmit(ctx, s, "frozen"), driver.ErrMisconfigured, "UserWritesBlocked")
-		wantError(t, bookRow(ctx, s, s.db.Collection("ledger"), "frozen", nil),
+		wantError(t, admitInTx(ctx, s, s.db.Collection("ledger"), "frozen", nil),
 			driver.ErrMisconfigured, "UserWritesBlocked")
 	}
 	wantError(t, Migrate(ctx, as("root"), &Options{Collection: "new"}), driver.ErrMisconfigured, "UserWritesBlocked")
-	server.Insist(`{"setUserWriteBlockMode": 1, "global": false}`)
+	server.RetryCommand(`{"setUserWriteBlockMode": 1, "global": false}`)
 	must.Succeed(t, errorOf(root.Check(ctx)))
-	admit(t, root, keyed(root, "frozen"))
+	admit(t, root, keyedOp(root, "frozen"))
 
-	server.Insist(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}],
+	server.RetryCommand(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}],
 		"writeConcernMajorityJournalDefault": false}}`, server.Address)
-	refused(t, as("root")+trust, Options{}, "rs.reconfig")
+	wantOpenError(t, as("root")+trust, Options{}, "rs.reconfig")
 }
 
 // TestStrongerConcern has a majority, while the operator asks for all three members.
 func TestStrongerConcern(t *testing.T) {
 	t.Parallel()
-	set := mongotest.Lab{TB: t}.Set("set", 3)
-	ctx, primary, uri := t.Context(), set.Whole(), mongotest.URI(set.Members...)
-	primary.Insist(`{"setDefaultRWConcern": 1, "defaultWriteConcern": {"w": 3}}`)
+	set := mongotest.Launcher{TB: t}.Set("set", 3)
+	ctx, primary, uri := t.Context(), set.AwaitHealthy(), mongotest.URI(set.Members...)
+	primary.RetryCommand(`{"setDefaultRWConcern": 1, "defaultWriteConcern": {"w": 3}}`)
 	stores := map[string]*Store{}
 	for _, option := range []string{"", "w=3", "w=majority", "w=2", "w=4", "w=nowhere"} {
-		stores[option], _ = openWired(t, uri+"?"+option, Options{})
+		stores[option], _ = openFaulty(t, uri+"?"+option, Options{})
 	}
 	for _, option := range []string{"w=4", "w=nowhere"} {
 		f, err := stores[option].Check(ctx)
 		must.Succeed(t, err)
-		says(t, f.Warnings, "can never meet "+option)
+		wantText(t, f.Warnings, "can never meet "+option)
 	}
 	must.Succeed(t, stores[""].db.CreateCollection(ctx, "ledger"))
-	book := func(s *Store, key string) error { return bookRow(ctx, s, s.Database().Collection("ledger"), key, nil) }
-	admit(t, stores["w=3"], keyed(stores["w=3"], "whole"))
+	book := func(s *Store, key string) error {
+		return admitInTx(ctx, s, s.Database().Collection("ledger"), key, nil)
+	}
+	admit(t, stores["w=3"], keyedOp(stores["w=3"], "whole"))
 	must.Succeed(t, book(stores["w=3"], "whole transaction"))
 
 	for _, m := range set.Members {
@@ -233,7 +236,7 @@ func TestStrongerConcern(t *testing.T) {
 	for option, s := range stores {
 		tests["with "+option] = func(t *testing.T) {
 			if option != "" && option != "w=3" {
-				admit(t, s, keyed(s, option))
+				admit(t, s, keyedOp(s, option))
 				return
 			}
 			err := tryAdmit(ctx, s, option+" key")
@@ -248,25 +251,25 @@ func TestStrongerConcern(t *testing.T) {
 			}
 		}
 	}
-	together(t, tests)
+	runParallel(t, tests)
 }
 
 // TestTortureHiddenShardKey has a router that doesn't show the shard key.
 func TestTortureHiddenShardKey(t *testing.T) { // [A11]
 	needTorture(t)
-	lab := mongotest.Lab{TB: t}
-	router := lab.Routers(1, failPoints)[0]
+	lab := mongotest.Launcher{TB: t}
+	router := lab.StartRouters(1, failPoints)[0]
 	router.AddShard(lab.Set("shard", 1, "--shardsvr"))
 	uri := mongotest.URI(router)
-	openWired(t, uri, Options{})
-	router.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+	openFaulty(t, uri, Options{})
+	router.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["find"], "namespace": "config.collections", "errorCode": 13}}`)
 	wantError(t, errorOf(Open(t.Context(), uri, nil)), driver.ErrMisconfigured, "config.collections")
-	s, _ := openWired(t, uri+"?pawl_trust_deployment=true", Options{})
+	s, _ := openFaulty(t, uri+"?pawl_trust_deployment=true", Options{})
 	f, err := s.Check(t.Context())
 	must.Succeed(t, err)
-	says(t, f.Declared, "shard key")
-	admit(t, s, keyed(s, "key"))
+	wantText(t, f.Declared, "shard key")
+	admit(t, s, keyedOp(s, "key"))
 }
 
 // failingDialer connects to nothing.

@@ -12,16 +12,16 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// stuck is a queue whose groups get no response until release is closed.
-type stuck struct {
+// stuckQueue is a queue whose groups get no response until release is closed.
+type stuckQueue struct {
 	queue[int, int]
 	release        chan struct{}
 	groups, failed atomic.Int64
 }
 
-func withStuckQueue(t *testing.T, test func(*testing.T, *stuck)) {
+func withStuckQueue(t *testing.T, test func(*testing.T, *stuckQueue)) {
 	synctest.Test(t, func(t *testing.T) {
-		q := &stuck{release: make(chan struct{})}
+		q := &stuckQueue{release: make(chan struct{})}
 		q.store = &Store{}
 		q.store.identity.Timings.StoreCallTimeout, q.store.identity.Timings.AdmissionBound = time.Second, time.Hour
 		q.send = func(ctx context.Context, group []int) ([]int, error) {
@@ -41,7 +41,7 @@ func withStuckQueue(t *testing.T, test func(*testing.T, *stuck)) {
 }
 
 // arrive starts callers one at a time, and returns how many batches are then in flight.
-func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
+func (q *stuckQueue) arrive(ctx context.Context, t *testing.T, callers int) int {
 	for i := range callers {
 		q.store.running.Go(func() {
 			if answer, err := q.submit(ctx, i); err != nil {
@@ -57,7 +57,7 @@ func (q *stuck) arrive(ctx context.Context, t *testing.T, callers int) int {
 }
 
 func TestQueue_BacklogStartsMoreSenders(t *testing.T) {
-	withStuckQueue(t, func(t *testing.T, q *stuck) {
+	withStuckQueue(t, func(t *testing.T, q *stuckQueue) {
 		equal(t, "the groups with a crowd", q.arrive(t.Context(), t, 1+backlogPerSender), 1)
 		equal(t, "the groups with one caller more", q.arrive(t.Context(), t, 1), 2)
 		equal(t, "the groups with a flood", q.arrive(t.Context(), t, 30*maxBatchSize), maxSenders)
@@ -67,7 +67,7 @@ func TestQueue_BacklogStartsMoreSenders(t *testing.T) {
 }
 
 func TestQueue_SlowBatchIsHandedOff(t *testing.T) {
-	withStuckQueue(t, func(t *testing.T, q *stuck) {
+	withStuckQueue(t, func(t *testing.T, q *stuckQueue) {
 		equal(t, "the groups at first", q.arrive(t.Context(), t, 5), 1)
 		time.Sleep(time.Second / 4)
 		equal(t, "the groups after the relief", q.arrive(t.Context(), t, 0), 2)
@@ -76,7 +76,7 @@ func TestQueue_SlowBatchIsHandedOff(t *testing.T) {
 
 func TestQueue_CallerLeaves(t *testing.T) {
 	for shared, want := range map[bool]int{false: 0, true: 1} {
-		withStuckQueue(t, func(t *testing.T, q *stuck) {
+		withStuckQueue(t, func(t *testing.T, q *stuckQueue) {
 			q.shared = shared
 			ctx, leave := context.WithCancel(t.Context())
 			q.arrive(ctx, t, 1)
@@ -88,7 +88,7 @@ func TestQueue_CallerLeaves(t *testing.T) {
 }
 
 func TestQueue_CallerLeavesBeforeItsTurn(t *testing.T) {
-	withStuckQueue(t, func(t *testing.T, q *stuck) {
+	withStuckQueue(t, func(t *testing.T, q *stuckQueue) {
 		q.arrive(t.Context(), t, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
@@ -100,7 +100,7 @@ func TestQueue_CallerLeavesBeforeItsTurn(t *testing.T) {
 
 // Each batch takes longer than an admission may. Admissions fail, and the owners behind them get their answers.
 func TestQueue_OwnersSucceedWhileAdmissionsTimeOut(t *testing.T) {
-	withStuckQueue(t, func(t *testing.T, q *stuck) {
+	withStuckQueue(t, func(t *testing.T, q *stuckQueue) {
 		q.store.identity.Timings = timings.Timings{}.Filled()
 		q.send = func(ctx context.Context, group []int) ([]int, error) {
 			return group, sleep(ctx, 9*time.Second)

@@ -15,13 +15,13 @@ import (
 
 func noWait(context.Context, time.Duration) error { return nil }
 
-func placeFor(s *Store, name string, most int) driver.Place {
-	return driver.Place{StoreID: s.identity.StoreID, ID: keyed(s, name).ID, Most: most, Period: 24 * time.Hour}
+func slotFor(s *Store, name string, most int) driver.Place {
+	return driver.Place{StoreID: s.identity.StoreID, ID: keyedOp(s, name).ID, Most: most, Period: 24 * time.Hour}
 }
 
-func takePlace(t *testing.T, s *Store, name string, most int) bool {
+func takeSlot(t *testing.T, s *Store, name string, most int) bool {
 	t.Helper()
-	taken, err := s.TakePlace(t.Context(), placeFor(s, name, most))
+	taken, err := s.TakePlace(t.Context(), slotFor(s, name, most))
 	must.Succeed(t, err)
 	return taken
 }
@@ -29,7 +29,7 @@ func takePlace(t *testing.T, s *Store, name string, most int) bool {
 // requiredCounting checks that each call waits for older versions until one call has waited to the end.
 func requiredCounting(t *testing.T, uri string) {
 	waits := 0
-	s, _ := openWired(t, uri, Options{wait: func(context.Context, time.Duration) error {
+	s, _ := openFaulty(t, uri, Options{wait: func(context.Context, time.Duration) error {
 		waits++
 		if waits == 1 {
 			return context.Canceled
@@ -50,7 +50,7 @@ func requiredCounting(t *testing.T, uri string) {
 // largestCount begins with a stored count that lacks one place. Later instances must be able to read its form.
 func largestCount(t *testing.T, uri string) {
 	clock := &storetest.Clock{}
-	s, _ := openWired(t, uri, Options{now: clock.Now, wait: noWait})
+	s, _ := openFaulty(t, uri, Options{now: clock.Now, wait: noWait})
 	ctx := t.Context()
 	must.Succeed(t, s.RequireCounting(ctx))
 	id := doc("_id", "count 0000000000000000000000000000000000000000000000000000000000000000")
@@ -63,33 +63,33 @@ func largestCount(t *testing.T, uri string) {
 	seal := v.seal()
 	stored := append(doc("places", places, "stamp", seal.Stamp, "from", seal.From, "until", seal.Until), id...)
 	must.Succeed(t, errorOf(s.write(ctx, doc("insert", 0, "document", stored))))
-	equal(t, "the last place", takePlace(t, s, "last", rules.MaxQuotaSlots), true)
-	equal(t, "one more", takePlace(t, s, "more", rules.MaxQuotaSlots), false)
+	equal(t, "the last place", takeSlot(t, s, "last", rules.MaxQuotaSlots), true)
+	equal(t, "one more", takeSlot(t, s, "more", rules.MaxQuotaSlots), false)
 
 	clock.Advance(24 * time.Hour)
-	equal(t, "a place on the next day", takePlace(t, s, "next", rules.MaxQuotaSlots), true)
+	equal(t, "a place on the next day", takeSlot(t, s, "next", rules.MaxQuotaSlots), true)
 	var kept struct{ Places bson.A }
 	must.Succeed(t, s.db.Collection("pawl").FindOne(ctx, id).Decode(&kept))
 	equal(t, "the places in the document", len(kept.Places), 1)
 
 	pin(s)
 	must.Succeed(t, s.db.Collection("pawl").Drop(ctx))
-	wantError(t, errorOf(s.TakePlace(ctx, placeFor(s, "lost", 1))), driver.ErrUnavailable, "dropped")
+	wantError(t, errorOf(s.TakePlace(ctx, slotFor(s, "lost", 1))), driver.ErrUnavailable, "dropped")
 }
 
 // claimsByRule leaves claims, as instances do that die before they write their requests.
 func claimsByRule(t *testing.T, uri string) { // [Q10]
-	s, _ := openWired(t, uri, Options{})
+	s, _ := openFaulty(t, uri, Options{})
 	ctx, asker := t.Context(), driver.Caller{Principal: "ana"}
 	v, err := s.view(ctx)
 	must.Succeed(t, err)
 	until := v.now.Add(time.Hour)
-	released := doc("request", keyed(s, "released").ID, "call", bson.NewObjectID(), "until", until)
+	released := doc("request", keyedOp(s, "released").ID, "call", bson.NewObjectID(), "until", until)
 	must.Succeed(t, errorOf(s.locks.InsertOne(ctx,
 		append(claimsFilter(asker), doc("claims", bson.A{released}, "until", until)...))))
 	others := func(name, kind, rule string) int {
 		n, err := s.addClaim(ctx, asker, claim{
-			Request: keyed(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule,
+			Request: keyedOp(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule,
 		}, v)
 		must.Succeed(t, err)
 		return n

@@ -18,7 +18,7 @@ func (s *Store) Scan(ctx context.Context, q driver.Scan) ([]driver.Brief, error)
 	case driver.UnsettledOperations:
 		filter = append(filter, unsettled()...)
 	case driver.MarkedOperations:
-		filter = append(filter, marked()...)
+		filter = append(filter, duplicateFilter()...)
 	case driver.AllGrants:
 		by, filter = issuedAt, append(grantFilter(q.Kinds, q.Tenants), matchAny("grant.use.issuer", q.Issuers)...)
 	}

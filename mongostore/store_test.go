@@ -32,7 +32,7 @@ type credit struct{ Account string }
 func (credit) Kind() string { return "credit" }
 
 func transactions(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{})
+	s, _ := openFaulty(t, uri, Options{})
 	must.Succeed(t, s.db.CreateCollection(t.Context(), "credits"))
 	gate, err := pawl.New(t.Context(), s, &pawl.Config{Logger: s.options.Logger})
 	must.Succeed(t, err)
@@ -79,13 +79,13 @@ func transactions(t *testing.T, uri string) {
 
 // oversizedBatch sends a batch that is too large for one command, with winners, losers, and a late write.
 func oversizedBatch(t *testing.T, uri string) { // [A2]
-	s, _ := openWired(t, uri, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
-	used := admit(t, s, keyed(s, "used"))
+	s, _ := openFaulty(t, uri, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
+	used := admit(t, s, keyedOp(s, "used"))
 	v, err := s.view(t.Context())
 	must.Succeed(t, err)
 	insert := func(key string, seal seal) bson.D {
 		return doc("insert", 0, "document", row{
-			ID: keyed(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}},
+			ID: keyedOp(s, key).ID, Seal: seal, Entries: []driver.Entry{{Reason: strings.Repeat("x", 5<<20)}},
 		})
 	}
 	update := func(fence int) bson.D {
@@ -111,10 +111,10 @@ func oversizedBatch(t *testing.T, uri string) { // [A2]
 }
 
 func text(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{wait: func(context.Context, time.Duration) error { return nil }})
+	s, _ := openFaulty(t, uri, Options{wait: func(context.Context, time.Duration) error { return nil }})
 	ctx := t.Context()
 	for _, x := range []string{"$secret", "$$NOW", "$$REMOVE", `{"$ne": null}`, "$"} {
-		n, only := keyed(s, x), []string{x}
+		n, only := keyedOp(s, x), []string{x}
 		n.Use, n.Intent, n.Terms = driver.Use{Issuer: x, Namespace: x, Name: x},
 			driver.Intent{Kind: x, Details: x}, driver.TermsStored
 		n.Caller = driver.Caller{Principal: x, Tenant: x, IdentityProvider: x, Scopes: only, Generation: x}
@@ -149,7 +149,7 @@ func format1(t *testing.T, uri string) {
 	var stored struct{ Settings, Row, Reported bson.Raw }
 	file, err := os.ReadFile("testdata/format-1.json")
 	must.Succeed(t, errors.Join(err, bson.UnmarshalExtJSON(file, true, &stored)))
-	s, _ := openWired(t, uri, Options{})
+	s, _ := openFaulty(t, uri, Options{})
 	var r row
 	for to, raw := range map[any]bson.Raw{&r: stored.Row, &settings{}: stored.Settings} {
 		must.Succeed(t, s.decode(raw, to))
@@ -167,14 +167,14 @@ func format1(t *testing.T, uri string) {
 	must.Succeed(t, errors.Join(
 		errorOf(rows.DeleteMany(t.Context(), doc())),
 		errorOf(rows.InsertMany(t.Context(), []any{stored.Settings, stored.Row}))))
-	restored, _ := openWired(t, uri, Options{})
+	restored, _ := openFaulty(t, uri, Options{})
 	equal(t, "the operation", find(t, restored, driver.NewOperation{ID: r.ID}).Operation, r.Operation)
-	stops(t, s)
+	awaitRejection(t, s)
 }
 
 // oneShard reads from the shards' profilers which of them got a command with an operation's ID.
 func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
-	s, _ := openWired(t, mongotest.URI(routers...), Options{})
+	s, _ := openFaulty(t, mongotest.URI(routers...), Options{})
 	ctx, used := t.Context(), map[*mongotest.Server]bool{}
 	for _, shard := range shards {
 		for _, db := range []string{"admin", s.db.Name()} {
@@ -183,7 +183,7 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 		}
 	}
 	for i := range 8 {
-		n := keyed(s, fmt.Sprint(i))
+		n := keyedOp(s, fmt.Sprint(i))
 		if i%2 == 0 {
 			n.Terms, n.Use.Issuer = driver.TermsStored, s.identity.Realm
 			must.Succeed(t, errorOf(s.Issue(ctx, driver.Issuance{
@@ -210,12 +210,12 @@ func oneShard(t *testing.T, routers, shards []*mongotest.Server) {
 
 // usesIndexes checks that regular work doesn't read the finished operations.
 func usesIndexes(t *testing.T, uri string) {
-	s, _ := openWired(t, uri, Options{
+	s, _ := openFaulty(t, uri, Options{
 		Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute},
 	})
 	ctx, rows := t.Context(), make([]*row, 1000)
 	for i := range rows {
-		rows[i] = &row{ID: keyed(s, fmt.Sprint(i)).ID}
+		rows[i] = &row{ID: keyedOp(s, fmt.Sprint(i)).ID}
 	}
 	must.Succeed(t, errorOf(s.swapRows(ctx, rows, func(r *row, v view) bool {
 		r.Operation, r.Notices = new(driver.Revocation{ID: r.ID}.At(v.now)),

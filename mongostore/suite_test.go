@@ -25,7 +25,7 @@ import (
 
 func TestReplicaSet(t *testing.T) {
 	t.Parallel()
-	servers := mongotest.Lab{TB: t}.Set("set", 1).Members
+	servers := mongotest.Launcher{TB: t}.Set("set", 1).Members
 	t.Run("indexes", func(t *testing.T) { usesIndexes(t, mongotest.URI(servers...)) })
 	t.Run("no change without its entry", func(t *testing.T) { noChangeWithoutEntry(t, mongotest.URI(servers...)) })
 	suite(t, servers)
@@ -49,8 +49,8 @@ func TestTortureShards(t *testing.T) {
 
 // cluster starts two routers and two shards.
 func cluster(t *testing.T) (routers, shards []*mongotest.Server) {
-	lab := mongotest.Lab{TB: t}
-	routers = lab.Routers(2)
+	lab := mongotest.Launcher{TB: t}
+	routers = lab.StartRouters(2)
 	for i := range 2 {
 		// A lone member's reads wait for it.
 		set := lab.Set(fmt.Sprint("shard", i), 1, "--shardsvr", "--journalCommitInterval=5")
@@ -84,7 +84,7 @@ func harness(servers []*mongotest.Server) storetest.New {
 	// New indexes wait for each other, and keep all writes of their server from a majority meanwhile.
 	var opening sync.Mutex
 	return func(t *testing.T, tm timings.Timings) storetest.Data {
-		uri, clock, wires := mongotest.URI(servers...), &storetest.Clock{}, map[driver.Store]*wire{}
+		uri, clock, wires := mongotest.URI(servers...), &storetest.Clock{}, map[driver.Store]*faultyNetwork{}
 		refresh := func(ctx context.Context, _ time.Duration) error { // lateAdmissions has the real wait
 			for s := range wires {
 				_, _ = s.(*Store).freshView(ctx) // it can be closed
@@ -96,7 +96,7 @@ func harness(servers []*mongotest.Server) storetest.New {
 			Open: func(t *testing.T) driver.Store {
 				opening.Lock()
 				defer opening.Unlock()
-				s, w := openWired(t, uri, Options{Timings: tm, now: clock.Now, wait: refresh})
+				s, w := openFaulty(t, uri, Options{Timings: tm, now: clock.Now, wait: refresh})
 				wires[s] = w
 				return s
 			},
@@ -111,9 +111,9 @@ func harness(servers []*mongotest.Server) storetest.New {
 	}
 }
 
-func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
+func openFaulty(t *testing.T, uri string, o Options) (*Store, *faultyNetwork) {
 	t.Helper()
-	w := &wire{}
+	w := &faultyNetwork{}
 	o.Logger, o.client = slog.New(slog.DiscardHandler),
 		options.MergeClientOptions(o.client, options.Client().SetDialer(w))
 	s, err := Open(t.Context(), uri, &o)
@@ -122,8 +122,8 @@ func openWired(t *testing.T, uri string, o Options) (*Store, *wire) {
 	return s, w
 }
 
-// wire is a store's way to MongoDB, which a test can disturb.
-type wire struct {
+// faultyNetwork is a store's way to MongoDB, which a test can disturb.
+type faultyNetwork struct {
 	down, lose atomic.Bool
 	refuse     atomic.Bool            // new connections
 	keeping    atomic.Pointer[string] // the command that doesn't arrive until deliver
@@ -134,7 +134,7 @@ type wire struct {
 	address string
 }
 
-func (w *wire) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+func (w *faultyNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if w.refuse.Load() {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
@@ -142,11 +142,11 @@ func (w *wire) DialContext(ctx context.Context, network, address string) (net.Co
 	if err != nil {
 		return nil, err
 	}
-	return wired{c, w}, nil
+	return faultyConn{c, w}, nil
 }
 
 // deliver sends the command that was kept, and returns when the server responds.
-func (w *wire) deliver(t *testing.T) {
+func (w *faultyNetwork) deliver(t *testing.T) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -159,12 +159,12 @@ func (w *wire) deliver(t *testing.T) {
 	must.Succeed(t, err)
 }
 
-type wired struct {
+type faultyConn struct {
 	net.Conn
-	*wire
+	*faultyNetwork
 }
 
-func (c wired) Write(message []byte) (int, error) {
+func (c faultyConn) Write(message []byte) (int, error) {
 	if stall := c.stall.Load(); stall != nil && bytes.Contains(message, []byte("stalls")) {
 		(*stall)()
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// bookRow admits a key, and writes it to ledger in the same transaction. The function then returns failure.
-func bookRow(ctx context.Context, s *Store, ledger *mongo.Collection, key string, failure error) error {
-	_, _, err := s.PerformTx(ctx, keyed(s, key), func(
+// admitInTx admits a key, and writes it to ledger in the same transaction. The function then returns failure.
+func admitInTx(ctx context.Context, s *Store, ledger *mongo.Collection, key string, failure error) error {
+	_, _, err := s.PerformTx(ctx, keyedOp(s, key), func(
 		ctx context.Context, _ *mongo.Database, _ driver.Operation,
 	) ([]byte, error) {
 		_, err := ledger.InsertOne(ctx, doc("_id", key))
@@ -41,45 +41,45 @@ func lateCommit(t *testing.T, uri string) {
 			}
 		},
 	}
-	s, _ := openWired(t, uri, Options{client: options.Client().SetMonitor(monitor)})
+	s, _ := openFaulty(t, uri, Options{client: options.Client().SetMonitor(monitor)})
 	must.Succeed(t, s.db.CreateCollection(t.Context(), "ledger"))
 	ledger := s.db.Collection("ledger")
 
 	declined := errors.New("declined")
-	if err := bookRow(t.Context(), s, ledger, "failed", declined); !errors.Is(err, declined) {
+	if err := admitInTx(t.Context(), s, ledger, "failed", declined); !errors.Is(err, declined) {
 		t.Fatalf("got the error %v, want the function's", err)
 	}
 	equal(t, "the rollbacks after a function failed", rollbacks.Swap(0), int64(1))
 
-	wantError(t, bookRow(t.Context(), s, ledger, "late", nil), driver.ErrNotConfirmed, "")
+	wantError(t, admitInTx(t.Context(), s, ledger, "late", nil), driver.ErrNotConfirmed, "")
 	equal(t, "the rollbacks after a commit timed out", rollbacks.Load(), int64(0))
 }
 
 // TestTortureHalfCommitted lets a commit time out while one shard has committed, and the other one is only prepared.
 func TestTortureHalfCommitted(t *testing.T) {
 	needTorture(t)
-	lab := mongotest.Lab{TB: t}
-	routers := lab.Routers(1)
+	lab := mongotest.Launcher{TB: t}
+	routers := lab.StartRouters(1)
 	router := routers[0]
 	router.AddShard(lab.Set("operations", 1, "--shardsvr"))
-	s, _ := openWired(t, mongotest.URI(routers...), Options{})
+	s, _ := openFaulty(t, mongotest.URI(routers...), Options{})
 
 	books := lab.Set("books", 1, "--shardsvr", failPoints)
 	router.AddShard(books)
 	other := s.client.Database(s.db.Name() + "books")
-	router.Insist(`{"enableSharding": %q, "primaryShard": "books"}`, other.Name())
+	router.RetryCommand(`{"enableSharding": %q, "primaryShard": "books"}`, other.Name())
 	must.Succeed(t, other.CreateCollection(t.Context(), "ledger"))
 	ledger := other.Collection("ledger")
 	lab.Await("a transaction commits on both shards", func() error {
-		return bookRow(t.Context(), s, ledger, "whole", nil)
+		return admitInTx(t.Context(), s, ledger, "whole", nil)
 	})
 
-	books.Members[0].Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+	books.Members[0].RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 		"data": {"failCommands": ["commitTransaction"], "failInternalCommands": true, "closeConnection": true}}`)
-	wantError(t, bookRow(t.Context(), s, ledger, "half", nil), driver.ErrNotConfirmed, "")
-	books.Members[0].Insist(`{"configureFailPoint": "failCommand", "mode": "off"}`)
+	wantError(t, admitInTx(t.Context(), s, ledger, "half", nil), driver.ErrNotConfirmed, "")
+	books.Members[0].RetryCommand(`{"configureFailPoint": "failCommand", "mode": "off"}`)
 
-	if o := find(t, s, keyed(s, "half")).Operation; o == nil || o.Status != driver.Succeeded {
+	if o := find(t, s, keyedOp(s, "half")).Operation; o == nil || o.Status != driver.Succeeded {
 		t.Fatalf("the operation is %+v, want one that succeeded", o)
 	}
 	// Unlike a read, a write waits for a prepared transaction.

@@ -68,7 +68,7 @@ func (deadStore) Change(context.Context, driver.OperationID, driver.Decision) er
 
 func (sim *simulation) startProcess(p process) *process {
 	p.network = &Network{t: sim.t}
-	p.handler = core.Unseal(sim.Handler(p.network))
+	p.handler = core.Unwrap(sim.Handler(p.network))
 	h, store := sim.instrumentHandler(p.handler, p.network), sim.store
 	if p.noFind {
 		h.Find = nil

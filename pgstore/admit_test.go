@@ -22,9 +22,9 @@ import (
 
 // TestOperationTakesTwoRoundTrips counts the requests on the wire: a whole operation of a gate takes two.
 func TestOperationTakesTwoRoundTrips(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
 		var network pgtest.Network
-		s := newPlace(t, dsn).open(t, Options{dial: network.Dial}, "pool_max_conns=1")
+		s := newFixture(t, dsn).open(t, Options{dial: network.Dial}, "pool_max_conns=1")
 		intent, caller := driver.Intent{Kind: "credit.create", Details: "{}"}, driver.Caller{Principal: "ana"}
 		for under, name := range map[core.UnderType]string{core.UnderKey: "a key", core.UnderGrant: "a grant"} {
 			gate, err := core.New(t.Context(), s, core.Config{Passive: true}, []core.Handler{{
@@ -51,7 +51,7 @@ func TestOperationTakesTwoRoundTrips(t *testing.T) {
 					t.Fatal(err)
 				}
 				requests = 0
-				network.Disturb(func([]byte) error { requests++; return nil }, nil)
+				network.SetHooks(func([]byte) error { requests++; return nil }, nil)
 				if _, err := gate.Execute(t.Context(), core.Request{
 					Under:  core.Under{Type: under, Name: id},
 					Caller: caller,
@@ -59,7 +59,7 @@ func TestOperationTakesTwoRoundTrips(t *testing.T) {
 				}); err != nil {
 					t.Fatal(err)
 				}
-				network.Disturb(nil, nil)
+				network.SetHooks(nil, nil)
 			}
 			if err := gate.Close(); err != nil {
 				t.Error(err)
@@ -71,26 +71,26 @@ func TestOperationTakesTwoRoundTrips(t *testing.T) {
 	})
 }
 
-// waiting makes a store wait for another transaction, which then rolls back or commits.
-type waiting struct {
-	*place
+// lockHolder makes a store wait for another transaction, which then rolls back or commits.
+type lockHolder struct {
+	*fixture
 	conn *pgx.Conn
 }
 
-func (p *place) hold(t *testing.T, sql string, args ...any) *waiting {
+func (p *fixture) hold(t *testing.T, sql string, args ...any) *lockHolder {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), p.dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	w := &waiting{p, conn}
+	w := &lockHolder{p, conn}
 	w.run(t, "BEGIN")
 	w.run(t, sql, args...)
 	return w
 }
 
-func (w *waiting) run(t *testing.T, sql string, args ...any) {
+func (w *lockHolder) run(t *testing.T, sql string, args ...any) {
 	t.Helper()
 	if _, err := w.conn.Exec(t.Context(), strings.ReplaceAll(sql, "@@", w.schema), args...); err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func (w *waiting) run(t *testing.T, sql string, args ...any) {
 }
 
 // during runs do, and ends the other transaction when do waits for it and ten seconds have passed.
-func (w *waiting) during(t *testing.T, end string, do func()) {
+func (w *lockHolder) during(t *testing.T, end string, do func()) {
 	t.Helper()
 	var wg sync.WaitGroup
 	wg.Go(do)
@@ -118,11 +118,11 @@ const rowOf = `INSERT INTO @@.operations (id, issuer, namespace, name, kind, det
 // TestCase_CA2_CA12_CA13 lets an admission wait for a competitor. If that one commits, the admission writes
 // nothing, and if it rolls back, the admission succeeds, whatever the defaults of the session are [A2, A7, A11].
 func TestCase_CA2_CA12_CA13(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		s := p.open(t, Options{}, "options=-c default_transaction_isolation=serializable -c lock_timeout=1")
 		for end, want := range map[string]bool{"COMMIT": false, "ROLLBACK": true} {
-			n := keyed(s)
+			n := keyedOp(s)
 			p.hold(t, rowOf, n.ID).during(t, end, func() {
 				if _, ok, err := s.Admit(t.Context(), n); ok != want || err != nil {
 					t.Errorf("after the competitor's %s: admitted = %v, error = %v; want %v", end, ok, err, want)
@@ -135,10 +135,10 @@ func TestCase_CA2_CA12_CA13(t *testing.T) {
 // TestCase_CF12_ExpiredWhileWaiting: a request that began in time waits for a competitor while its grant
 // expires. It succeeds, or a revocation makes it impossible.
 func TestCase_CF12_ExpiredWhileWaiting(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})
 	for _, revoke := range []bool{false, true} {
-		n := issued(t, s)
+		n := grantedOp(t, s)
 		p.advance(t, time.Hour) // 5 s of leeway are left
 		w := p.hold(t, rowOf, n.ID)
 		var revoked bool
@@ -178,8 +178,8 @@ func TestCase_CF12_ExpiredWhileWaiting(t *testing.T) {
 // server never receives a cancel request, and the row records what happened [A3].
 func TestCase_CA9_EachPoint(t *testing.T) {
 	var network pgtest.Network
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{dial: network.Dial})
-	mustAdmit(t, s, keyed(s)) // prepares the statement
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{dial: network.Dial})
+	mustAdmit(t, s, keyedOp(s)) // prepares the statement
 	for _, point := range []string{"the request", "the response"} {
 		var cancels atomic.Int32
 		reached, release := make(chan struct{}, 9), make(chan struct{})
@@ -188,13 +188,13 @@ func TestCase_CA9_EachPoint(t *testing.T) {
 		if point == "the response" {
 			request, response = response, hold
 		}
-		network.Disturb(func(b []byte) error {
+		network.SetHooks(func(b []byte) error {
 			if len(b) == 16 && binary.BigEndian.Uint32(b[4:]) == 80877102 { // CancelRequest
 				cancels.Add(1)
 			}
 			return request(b)
 		}, response)
-		n := keyed(s)
+		n := keyedOp(s)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() {
@@ -204,7 +204,7 @@ func TestCase_CA9_EachPoint(t *testing.T) {
 		<-reached
 		cancel()
 		wantError(t, <-done, driver.ErrNotConfirmed, "retry it")
-		network.Disturb(nil, nil)
+		network.SetHooks(nil, nil)
 		close(release)
 		for { // the statement runs on
 			if k, err := s.Find(t.Context(), n.ID); err != nil {
@@ -221,22 +221,22 @@ func TestCase_CA9_EachPoint(t *testing.T) {
 
 // TestCase_CA11_OtherViolations: a constraint that isn't the primary key is an internal error [A7].
 func TestCase_CA11_OtherViolations(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
 		for what, sql := range map[string]string{
 			"a check":              "ALTER TABLE @@.operations ADD CONSTRAINT broken CHECK (principal <> 'ana')",
 			"another unique index": "CREATE UNIQUE INDEX broken ON @@.operations (principal)",
 			"no primary key":       "ALTER TABLE @@.operations DROP CONSTRAINT operations_pkey",
 		} {
-			p := newPlace(t, dsn)
+			p := newFixture(t, dsn)
 			s := p.open(t, Options{})
-			n := keyed(s)
+			n := keyedOp(s)
 			n.Caller.Principal = "bob"
 			mustAdmit(t, s, n)
 			p.exec(t, sql)
 			if what == "another unique index" {
 				p.exec(t, "UPDATE @@.operations SET principal = 'ana'")
 			}
-			refuses(t, s, keyed(s), "", "PostgreSQL rejected")
+			wantRejected(t, s, keyedOp(s), "", "PostgreSQL rejected")
 			if rows := p.count(t, "SELECT count(*) FROM @@.operations"); rows != 1 {
 				t.Errorf("%s: there are %d rows, want 1", what, rows)
 			}
@@ -246,7 +246,7 @@ func TestCase_CA11_OtherViolations(t *testing.T) {
 
 // TestPrimaryKeyIsTheOnlyConstraint: only the primary key may refuse an operation [A2].
 func TestPrimaryKeyIsTheOnlyConstraint(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.open(t, Options{})
 	if n := p.count(t,
 		"SELECT count(*) FROM pg_index WHERE indrelid = '@@.operations'::regclass AND indisunique"); n != 1 {
@@ -260,7 +260,8 @@ func TestPrimaryKeyIsTheOnlyConstraint(t *testing.T) {
 
 // TestCase_CA14_PoolOfOne runs whole lives with many callers on one connection.
 func TestCase_CA14_PoolOfOne(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{}, "pool_max_conns=1")
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{},
+		"pool_max_conns=1")
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
@@ -280,14 +281,14 @@ func everyCall(t *testing.T, s *Store) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	n := keyed(s)
+	n := keyedOp(s)
 	n.Lease = 0
 	o, ok, err := s.Admit(ctx, n)
 	if !ok || err != nil {
 		t.Errorf("admitted = %v, error = %v", ok, err)
 		return
 	}
-	grant := keyed(s)
+	grant := keyedOp(s)
 	grant.Use.Issuer = s.identity.Realm
 	_, err = s.Issue(ctx, driver.Issuance{
 		StoreID:  n.StoreID,
@@ -322,7 +323,7 @@ func everyCall(t *testing.T, s *Store) {
 			Entries: []driver.Entry{{Number: o.Entries, At: now, Type: "test"}},
 		}, nil
 	}))
-	ok, err = s.Report(ctx, succeeded(o))
+	ok, err = s.Report(ctx, reportSuccess(o))
 	check("Report", err)
 	if !ok {
 		t.Error("the success wasn't reported")
@@ -351,8 +352,8 @@ func everyCall(t *testing.T, s *Store) {
 
 // TestCase_CA17_CA18_Clocks: only the server's clock decides, whatever the time zone [A4].
 func TestCase_CA17_CA18_Clocks(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn).withClock(t)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn).withClock(t)
 		for _, zone := range []string{"Asia/Tokyo", "America/Los_Angeles"} {
 			s := p.open(t, Options{}, "options=-c TimeZone="+zone)
 			for _, ahead := range []time.Duration{time.Minute, -time.Minute} { // of the process
@@ -361,7 +362,7 @@ func TestCase_CA17_CA18_Clocks(t *testing.T) {
 				var now time.Time
 				p.query(t, &now, "SELECT now FROM @@.clock")
 				for late, want := range map[time.Duration]bool{4 * time.Second: true, 5 * time.Second: false} {
-					n := keyed(s)
+					n := keyedOp(s)
 					n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer", now.Add(-time.Hour),
 						now.Add(-late)
 					if _, ok, err := s.Admit(t.Context(), n); ok != want || err != nil {
@@ -377,13 +378,13 @@ func TestCase_CA17_CA18_Clocks(t *testing.T) {
 // TestCase_CF15_Encodings uses a grant with letters outside ASCII over sessions with different encodings, in
 // databases of different locales [A5].
 func TestCase_CF15_Encodings(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		id := uuid.New()
 		admitted := 0
 		for _, encoding := range []string{"LATIN1", "UTF8", "SQL_ASCII", "WIN1252"} {
 			s := p.open(t, Options{}, "client_encoding="+encoding)
-			n := keyed(s)
+			n := keyedOp(s)
 			n.ID, n.Use.Name = id, "Ticket é-42"
 			_, ok, err := s.Admit(t.Context(), n)
 			if err != nil {
@@ -402,9 +403,9 @@ func TestCase_CF15_Encodings(t *testing.T) {
 // TestCase_CA24_CF17_AnotherStore: the connection comes to lead to another database, or secret and realm are
 // replaced under a running process. Then no call reads or writes anything [A1, A2].
 func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})
-	n, grant := issued(t, s), issued(t, s)
+	n, grant := grantedOp(t, s), grantedOp(t, s)
 	o := mustAdmit(t, s, n)
 	log := func(o driver.Operation, now time.Time) (driver.Change, error) {
 		return driver.Change{Write: true, Next: o, Entries: []driver.Entry{{Number: 1, At: now, Type: "test"}}}, nil
@@ -412,13 +413,13 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 	if err := s.Change(t.Context(), o.ID, log); err != nil {
 		t.Fatal(err)
 	}
-	_, err := p.try(t, Options{Realm: "another"})
+	_, err := p.tryOpen(t, Options{Realm: "another"})
 	wantError(t, err, driver.ErrMisconfigured, `Realm is "another"`, s.identity.Realm)
 	p.exec(t, "UPDATE @@.meta SET secret = sha256('another')")
-	_, err = p.try(t, Options{})
+	_, err = p.tryOpen(t, Options{})
 	wantError(t, err, driver.ErrMisconfigured, "realm or secret were changed")
 	p.exec(t, "TRUNCATE @@.meta")
-	refuses(t, s, keyed(s), "")
+	wantRejected(t, s, keyedOp(s), "")
 	_, err = s.Find(t.Context(), n.ID)
 	wantError(t, err, driver.ErrMisconfigured, "restore a backup")
 	p.exec(t, "ALTER TABLE @@.meta RENAME TO lost")
@@ -430,7 +431,7 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 	_, err = withSession(t.Context(), s, driver.ErrUnavailable, s.createStore)
 	wantError(t, err, "")
 	other := p.open(t, Options{})
-	mustAdmit(t, other, keyed(other))
+	mustAdmit(t, other, keyedOp(other))
 	p.advance(t, 365*24*time.Hour)
 	var before, after string
 	const rows = "SELECT (SELECT string_agg(o::text, '' ORDER BY id) FROM @@.operations AS o) " +
@@ -446,8 +447,8 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 	}
 	issuance := driver.Issuance{StoreID: n.StoreID, ID: uuid.New(), Use: driver.Use{Name: "new"}, Lifetime: time.Hour}
 	for name, call := range map[string]func() error{
-		"Admit":      func() error { _, _, err := s.Admit(ctx, keyed(s)); return err },
-		"Report":     func() error { _, err := s.Report(ctx, succeeded(o)); return err },
+		"Admit":      func() error { _, _, err := s.Admit(ctx, keyedOp(s)); return err },
+		"Report":     func() error { _, err := s.Report(ctx, reportSuccess(o)); return err },
 		"Find":       func() error { _, err := s.Find(ctx, n.ID); return err },
 		"Revoke":     func() error { _, err := s.Revoke(ctx, revocation); return err },
 		"Issue":      func() error { _, err := s.Issue(ctx, issuance); return err },
@@ -475,41 +476,41 @@ func TestCase_CA24_CF17_AnotherStore(t *testing.T) {
 // TestCase_CA23_Restore restores a database from a backup that was made before ten admissions. An operator
 // invalidates all grants, and then all ten are refused [A12].
 func TestCase_CA23_Restore(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	p := newPlace(t, server.Database(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	p := newFixture(t, server.Database(t))
 	s := p.open(t, Options{})
 	var used []driver.NewOperation
 	for range 10 {
-		used = append(used, issued(t, s))
+		used = append(used, grantedOp(t, s))
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	name := strings.TrimPrefix(p.schema, "s")
-	server.Exec(t, fmt.Sprintf(`CREATE DATABASE "%s" TEMPLATE %s`, name, parsed(t, p.dsn).Database))
+	server.Exec(t, fmt.Sprintf(`CREATE DATABASE "%s" TEMPLATE %s`, name, mustParseDSN(t, p.dsn).Database))
 	after := p.open(t, Options{})
 	for _, n := range used {
 		mustAdmit(t, after, n)
 	}
-	backup := &place{dsn: server.DSN("postgres", name), schema: p.schema}
+	backup := &fixture{dsn: server.DSN("postgres", name), schema: p.schema}
 	restored := backup.open(t, Options{})
 	if _, err := restored.RaiseEpoch(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range used {
-		refuses(t, restored, n, "")
+		wantRejected(t, restored, n, "")
 	}
 }
 
 // TestRaisedLifetimeAppliesOnlyToNewGrants: after MaxGrantLifetime was raised, the old value applies to grants
 // issued before [P1].
 func TestRaisedLifetimeAppliesOnlyToNewGrants(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t)
 	p.open(t, Options{})
 	p.advance(t, time.Hour)
 	const day = 24 * time.Hour
 	tm := timings.Timings{MaxGrantLifetime: 60 * day}
-	_, err := p.try(t, Options{Timings: tm})
+	_, err := p.tryOpen(t, Options{Timings: tm})
 	wantError(t, err, driver.ErrMisconfigured, "MaxGrantLifetime is 720h0m0s in the store and 1440h0m0s here")
 	s := p.open(t, Options{Timings: tm, AdoptTimings: true})
 	var raised time.Time
@@ -525,7 +526,7 @@ func TestRaisedLifetimeAppliesOnlyToNewGrants(t *testing.T) {
 		{raised.Add(-time.Minute), 30 * day, true},
 		{raised, 61 * day, false},
 	} {
-		n := keyed(s)
+		n := keyedOp(s)
 		n.Terms, n.Use.Issuer, n.IssuedAt, n.ExpiresAt = driver.TermsSigned, "issuer",
 			c.issued, c.issued.Add(c.lifetime)
 		if _, ok, err := s.Admit(t.Context(), n); ok != c.want || err != nil {

@@ -34,7 +34,7 @@ func deskOn(t *testing.T, s *Store) *asking.Desk {
 func firstPoll(network *pgtest.Network, s *Store) <-chan struct{} {
 	polled := make(chan struct{})
 	tell := sync.OnceFunc(func() { close(polled) })
-	network.Disturb(func(request []byte) error {
+	network.SetHooks(func(request []byte) error {
 		if bytes.Contains(request, []byte(s.sql["progress_requests"])) {
 			tell()
 		}
@@ -45,20 +45,20 @@ func firstPoll(network *pgtest.Network, s *Store) <-chan struct{} {
 
 // A waiting requester sees an approval from another instance, whatever happens to its connections.
 func TestRequesterSeesApprovalAfterConnectionFailures(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	for name, trouble := range map[string]func(*testing.T, *pgtest.Network){
 		"the server crashes": func(t *testing.T, _ *pgtest.Network) {
 			server.Kill(t)
 			server.Restart(t)
 		},
-		"a firewall forgets the connections": func(_ *testing.T, network *pgtest.Network) { network.Silence() },
+		"a firewall forgets the connections": func(_ *testing.T, network *pgtest.Network) { network.DropTraffic() },
 	} {
 		for _, pooled := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", pooled=", pooled), func(t *testing.T) {
-				p := &place{dsn: server.Database(t), schema: "pawl"}
+				p := &fixture{dsn: server.Database(t), schema: "pawl"}
 				via := p
 				if pooled {
-					via = &place{dsn: server.Pooler(t, p.dsn, "server_login_retry = 0"), schema: p.schema}
+					via = &fixture{dsn: server.Pooler(t, p.dsn, "server_login_retry = 0"), schema: p.schema}
 				}
 				var network pgtest.Network
 				s := via.open(t, Options{dial: network.Dial})
@@ -99,7 +99,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 	} {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, setting)
-			options := patient()
+			options := longTimeout()
 			// For a busy machine; retries would hide the pooler's errors.
 			options.Timings.StoreCallTimeout = 20 * time.Second
 			s := via.open(t, options, "pool_max_conns=4")
@@ -109,7 +109,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 				all.Go(func() { askAndAnswer(t, desk, fmt.Sprint(n), n%2 == 0) })
 			}
 			all.Wait()
-			issued(t, s)
+			grantedOp(t, s)
 			grants := p.count(t, "SELECT count(*) FROM @@.grants")
 			denied := p.count(t, "SELECT count(*) FROM @@.operations")
 			if grants != 7 || denied != 6 {

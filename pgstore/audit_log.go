@@ -16,7 +16,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 	if err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
-	if err := s.requireCapability(ctx, capAdminLog); err != nil {
+	if err := s.requireCapability(ctx, capAuditLog); err != nil {
 		return driver.Page[driver.AdminEntry]{}, err
 	}
 	args := []any{f.Kinds, f.TenantHashes, nullTime(after.At), [16]byte(after.ID), driver.PageSize(f.Limit) + 1}
@@ -38,7 +38,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 // auditStatements returns the statements that add an audit log entry to a transaction. If the audit log is
 // disabled, it logs a warning and returns none.
 func (s *Store) auditStatements(ctx context.Context, v serverInfo, e driver.AdminEntry) []statement {
-	if err := v.checkCapability(capAdminLog); err != nil {
+	if err := v.checkCapability(capAuditLog); err != nil {
 		rules.WarnAuditWriteFailed(ctx, s.options.Logger, e, err)
 		return nil
 	}

@@ -16,9 +16,9 @@ import (
 // TestChangesWithMissingOrFailingAuditLog: a role with only the documented rights makes each change while the
 // table is missing, forbidden, in order, and refusing [L1].
 func TestChangesWithMissingOrFailingAuditLog(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	ctx, p, app := driver.WithActor(t.Context(), "nina"), newPlace(t, server.Database(t)), server.Role(t)
-	instance := &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	ctx, p, app := driver.WithActor(t.Context(), "nina"), newFixture(t, server.Database(t)), server.Role(t)
+	instance := &fixture{dsn: pgtest.With(p.dsn, app), schema: p.schema}
 	grant := "GRANT USAGE ON SCHEMA @@ TO " + app +
 		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
 	p.open(t, Options{})
@@ -32,8 +32,8 @@ func TestChangesWithMissingOrFailingAuditLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		op := mustAdmit(t, s, keyed(s))
-		wantError(t, errors.Join(errorOf(s.Report(ctx, succeeded(op))), s.Guard(ctx, []string{"pay"})), "")
+		op := mustAdmit(t, s, keyedOp(s))
+		wantError(t, errors.Join(errorOf(s.Report(ctx, reportSuccess(op))), s.Guard(ctx, []string{"pay"})), "")
 		const changes = `SELECT (SELECT count(erased) FROM @@.operations) - (SELECT count(*) ` +
 			`FROM @@.guarded_kinds) + epoch + revision FROM @@.meta`
 		before := p.count(t, changes)

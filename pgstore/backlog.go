@@ -32,7 +32,7 @@ func (s *Store) CountBacklog(ctx context.Context, period time.Duration) (driver.
 					}),
 				})
 			}
-			if v.checkCapability(capNotices) == nil {
+			if v.checkCapability(capNotifications) == nil {
 				stmts = append(stmts, statement{
 					sql:     s.sql["count_undelivered"],
 					args:    []any{rules.AbandonedAfter},

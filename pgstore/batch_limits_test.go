@@ -15,7 +15,7 @@ import (
 // TestGroupStaysWithinStatementLimit: a group with each kind of write has no more statements than
 // "find_notifications" waits for. Otherwise, an operation could appear behind the search, and get no notice.
 func TestGroupStaysWithinStatementLimit(t *testing.T) {
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	if !strings.Contains(g.s.sql["find_notifications"], fmt.Sprintf("(%d * m.admission_bound", maxStatementsPerBatch)) {
 		t.Errorf("find_notifications doesn't count on %d statements; released instances do", maxStatementsPerBatch)
 	}
@@ -24,15 +24,15 @@ func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	var calls []func()
 	var reported []driver.OperationID
 	for _, status := range []driver.Status{driver.Succeeded, driver.Unknown, driver.Failed} {
-		signed := keyed(g.s)
+		signed := keyedOp(g.s)
 		signed.Terms, signed.Use.Issuer = driver.TermsSigned, "another"
 		signed.IssuedAt = time.Now()
 		signed.ExpiresAt = signed.IssuedAt.Add(time.Minute)
-		report := succeeded(mustAdmit(t, g.s, keyed(g.s)))
+		report := reportSuccess(mustAdmit(t, g.s, keyedOp(g.s)))
 		report.Status = status
 		reported = append(reported, report.ID)
-		calls = append(calls, g.admits(t, keyed(g.s), true, ""), g.admits(t, issued(t, g.s), true, ""),
-			g.admits(t, signed, true, ""), func() {
+		calls = append(calls, g.admitCall(t, keyedOp(g.s), true, ""), g.admitCall(t, grantedOp(t, g.s), true, ""),
+			g.admitCall(t, signed, true, ""), func() {
 				if ok, err := g.s.Report(t.Context(), report); !ok || err != nil {
 					t.Errorf("reported = %v, error = %v", ok, err)
 				}
@@ -40,7 +40,7 @@ func TestGroupStaysWithinStatementLimit(t *testing.T) {
 	}
 	// Of other queues, and a form of report.
 	covered := map[string]bool{"find": true, "swap_request": true, "settle": true}
-	g.together(t, func() {
+	g.runBatch(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()
 		group := slices.SortedFunc(slices.Values(g.s.writes.pending), compareRequests)
@@ -65,20 +65,20 @@ func TestGroupStaysWithinStatementLimit(t *testing.T) {
 
 // An instance that started before the first rule was enabled enforces it, for single and batched admissions [Q5, Q6].
 func TestRunningInstanceEnforcesFirstRule(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		g := &grouping{place: p}
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		g := &batchFixture{fixture: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
 		alone, other := via.open(t, Options{}), p.open(t, Options{})
-		mustAdmit(t, alone, keyed(alone))
-		guarded, free := keyed(g.s), keyed(g.s)
+		mustAdmit(t, alone, keyedOp(alone))
+		guarded, free := keyedOp(g.s), keyedOp(g.s)
 		guarded.Intent.Kind = "guarded"
 		first := func() { // a report notices no rule
-			_, err := g.s.Report(t.Context(), succeeded(driver.Operation{OwnedSince: time.Now()}))
+			_, err := g.s.Report(t.Context(), reportSuccess(driver.Operation{OwnedSince: time.Now()}))
 			wantError(t, err, "")
 		}
 		guard := func() { wantError(t, other.Guard(t.Context(), []string{"guarded"}), "") }
-		g.behind(&g.s.writes, first, guard, g.admits(t, guarded, false, ""), g.admits(t, free, true, ""))
-		refuses(t, alone, guarded, "")
-		refuses(t, via.open(t, Options{}), guarded, "")
+		g.runBatchAfter(&g.s.writes, first, guard, g.admitCall(t, guarded, false, ""), g.admitCall(t, free, true, ""))
+		wantRejected(t, alone, guarded, "")
+		wantRejected(t, via.open(t, Options{}), guarded, "")
 	})
 }

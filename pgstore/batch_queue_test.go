@@ -19,30 +19,30 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// grouping is a store whose requests a test can block, so that later requests are batched.
-type grouping struct {
-	*place
+// batchFixture is a store whose requests a test can block, so that later requests are batched.
+type batchFixture struct {
+	*fixture
 	s       *Store
 	network pgtest.Network
 }
 
-func startGrouping(t *testing.T) *grouping {
-	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
+func newBatchFixture(t *testing.T) *batchFixture {
+	g := &batchFixture{fixture: newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))}
 	// No limit of the server's helps.
 	g.s = g.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
 	return g
 }
 
-// together makes calls that the store sends in one group. begin runs when all of them wait.
-func (g *grouping) together(t *testing.T, begin func(), calls ...func()) {
+// runBatch makes calls that the store sends in one group. begin runs when all of them wait.
+func (g *batchFixture) runBatch(t *testing.T, begin func(), calls ...func()) {
 	t.Helper()
-	g.behind(&g.s.writes, func() { mustAdmit(t, g.s, keyed(g.s)) }, begin, calls...)
+	g.runBatchAfter(&g.s.writes, func() { mustAdmit(t, g.s, keyedOp(g.s)) }, begin, calls...)
 }
 
-// behind is together for any queue. The group waits for first.
-func (g *grouping) behind(q *batchQueue, first, begin func(), calls ...func()) {
+// runBatchAfter is together for any queue. The group waits for first.
+func (g *batchFixture) runBatchAfter(q *batchQueue, first, begin func(), calls ...func()) {
 	held, release := make(chan struct{}, 1), make(chan struct{})
-	g.network.Disturb(func([]byte) error { held <- struct{}{}; <-release; return nil }, nil)
+	g.network.SetHooks(func([]byte) error { held <- struct{}{}; <-release; return nil }, nil)
 	var wg sync.WaitGroup
 	wg.Go(first)
 	<-held
@@ -50,7 +50,7 @@ func (g *grouping) behind(q *batchQueue, first, begin func(), calls ...func()) {
 		wg.Go(call)
 		awaitQueue(q, i+1, true)
 	}
-	g.network.Disturb(nil, nil)
+	g.network.SetHooks(nil, nil)
 	begin()
 	close(release)
 	wg.Wait()
@@ -66,8 +66,8 @@ func awaitQueue(q *batchQueue, waiting int, busy bool) {
 	}
 }
 
-// admits returns a call that checks an admission's answer.
-func (g *grouping) admits(t *testing.T, n driver.NewOperation, want bool, class driver.Class) func() {
+// admitCall returns a call that checks an admission's answer.
+func (g *batchFixture) admitCall(t *testing.T, n driver.NewOperation, want bool, class driver.Class) func() {
 	return func() {
 		o, ok, err := g.s.Admit(t.Context(), n)
 		if ok != want || driver.ClassOf(err) != class || (err != nil) != (class != "") {
@@ -83,26 +83,26 @@ func nothing() {}
 
 // TestGroupReturnsEachItemsOwnResult: each member of a group gets its own answer, whatever happens to the others.
 func TestGroupReturnsEachItemsOwnResult(t *testing.T) {
-	g := startGrouping(t)
-	used, unknown := issued(t, g.s), keyed(g.s)
+	g := newBatchFixture(t)
+	used, unknown := grantedOp(t, g.s), keyedOp(g.s)
 	mustAdmit(t, g.s, used)
 	unknown.Use.Issuer, unknown.Terms = g.s.identity.Realm, driver.TermsStored
-	reported, lost := mustAdmit(t, g.s, keyed(g.s)), mustAdmit(t, g.s, keyed(g.s))
+	reported, lost := mustAdmit(t, g.s, keyedOp(g.s)), mustAdmit(t, g.s, keyedOp(g.s))
 	lost.Fence++
 	report := func(o driver.Operation, want bool) func() {
 		return func() {
-			if ok, err := g.s.Report(t.Context(), succeeded(o)); ok != want || err != nil {
+			if ok, err := g.s.Report(t.Context(), reportSuccess(o)); ok != want || err != nil {
 				t.Errorf("reported = %v, error = %v; want %v", ok, err, want)
 			}
 		}
 	}
-	left := keyed(g.s)
+	left := keyedOp(g.s)
 	ctx, leave := context.WithCancel(t.Context())
 	gone := make(chan struct{})
-	g.together(t, func() { leave(); <-gone },
-		g.admits(t, issued(t, g.s), true, ""), g.admits(t, used, false, ""),
-		g.admits(t, unknown, false, ""), g.admits(t, issued(t, g.s), true, ""),
-		g.admits(t, keyed(g.s), true, ""), g.admits(t, keyed(g.s), true, ""),
+	g.runBatch(t, func() { leave(); <-gone },
+		g.admitCall(t, grantedOp(t, g.s), true, ""), g.admitCall(t, used, false, ""),
+		g.admitCall(t, unknown, false, ""), g.admitCall(t, grantedOp(t, g.s), true, ""),
+		g.admitCall(t, keyedOp(g.s), true, ""), g.admitCall(t, keyedOp(g.s), true, ""),
 		report(reported, true), report(lost, false),
 		func() {
 			defer close(gone)
@@ -115,11 +115,11 @@ func TestGroupReturnsEachItemsOwnResult(t *testing.T) {
 
 // TestErrorHasReasonOnlyIfRequestWasNotSent: an error has a reason only if its request didn't leave the process.
 func TestErrorHasReasonOnlyIfRequestWasNotSent(t *testing.T) {
-	g := startGrouping(t)
-	sent, unsent := keyed(g.s), keyed(g.s)
+	g := newBatchFixture(t)
+	sent, unsent := keyedOp(g.s), keyedOp(g.s)
 	ctx, leave := context.WithCancel(t.Context())
 	gone := make(chan struct{})
-	g.behind(&g.s.writes, func() {
+	g.runBatchAfter(&g.s.writes, func() {
 		defer close(gone)
 		_, _, err := g.s.Admit(ctx, sent)
 		wantReason(t, err, string(driver.ErrNotConfirmed))
@@ -127,7 +127,7 @@ func TestErrorHasReasonOnlyIfRequestWasNotSent(t *testing.T) {
 		leave()
 		<-gone
 	})
-	refuses(t, g.s, sent, "")
+	wantRejected(t, g.s, sent, "")
 
 	g.network.SetDown(true)
 	g.s.pool.Reset()
@@ -139,14 +139,14 @@ func TestErrorHasReasonOnlyIfRequestWasNotSent(t *testing.T) {
 	mustAdmit(t, g.s, unsent)
 
 	wantError(t, g.s.Close(), "")
-	_, _, err = g.s.Admit(t.Context(), keyed(g.s))
+	_, _, err = g.s.Admit(t.Context(), keyedOp(g.s))
 	wantReason(t, err, rules.ReasonClosed)
 }
 
 // TestGroupOfReads: several callers read the same operation, and others another one.
 func TestGroupOfReads(t *testing.T) {
-	g := startGrouping(t)
-	one, other := keyed(g.s), keyed(g.s)
+	g := newBatchFixture(t)
+	one, other := keyedOp(g.s), keyedOp(g.s)
 	mustAdmit(t, g.s, one)
 	mustAdmit(t, g.s, other)
 	known := map[*rowRequest]*driver.Known{}
@@ -171,8 +171,8 @@ func TestGroupOfReads(t *testing.T) {
 // TestCase_CF16_Group: two requests under one grant arrive in one group. One of them is admitted, and the row is
 // that one's [A2].
 func TestCase_CF16_Group(t *testing.T) {
-	g := startGrouping(t)
-	first := issued(t, g.s)
+	g := newBatchFixture(t)
+	first := grantedOp(t, g.s)
 	second := first
 	second.Caller.Generation = "another session"
 	var won []driver.Operation
@@ -190,7 +190,7 @@ func TestCase_CF16_Group(t *testing.T) {
 			}
 		}
 	}
-	g.together(t, nothing, admit(second), admit(first))
+	g.runBatch(t, nothing, admit(second), admit(first))
 	k, err := g.s.Find(t.Context(), first.ID)
 	if err != nil || len(won) != 1 {
 		t.Fatalf("%d requests were admitted, want 1; error = %v", len(won), err)
@@ -203,38 +203,38 @@ func TestCase_CF16_Group(t *testing.T) {
 // TestGroupWithoutResponse: if the response to a group is lost, none of its members is confirmed, and all took
 // effect [A6].
 func TestGroupWithoutResponse(t *testing.T) {
-	g := startGrouping(t)
-	members := []driver.NewOperation{keyed(g.s), keyed(g.s), keyed(g.s)}
+	g := newBatchFixture(t)
+	members := []driver.NewOperation{keyedOp(g.s), keyedOp(g.s), keyedOp(g.s)}
 	var calls []func()
 	for _, n := range members {
-		calls = append(calls, g.admits(t, n, false, driver.ErrNotConfirmed))
+		calls = append(calls, g.admitCall(t, n, false, driver.ErrNotConfirmed))
 	}
-	g.together(t, func() {
-		g.network.Disturb(nil, func(response []byte) error {
+	g.runBatch(t, func() {
+		g.network.SetHooks(nil, func(response []byte) error {
 			if bytes.Contains(response, []byte("INSERT 0 3")) {
 				return pgtest.ErrCut
 			}
 			return nil
 		})
 	}, calls...)
-	g.network.Disturb(nil, nil)
+	g.network.SetHooks(nil, nil)
 	for _, n := range members {
-		refuses(t, g.s, n, "")
+		wantRejected(t, g.s, n, "")
 	}
 }
 
 // TestRejectedGroupIsRetriedInParts: if the server refuses a group because of one member, nothing of it was
 // written, and it is sent again in parts. What the server had answered before doesn't count.
 func TestRejectedGroupIsRetriedInParts(t *testing.T) {
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	g.exec(t, `ALTER TABLE @@.operations ADD CONSTRAINT broken CHECK (reason <> 'broken');
 CREATE SEQUENCE @@.tries;
 CREATE FUNCTION @@.once() RETURNS trigger LANGUAGE plpgsql AS
 	$$BEGIN IF NEW.principal = 'once' AND nextval('@@.tries') > 1 THEN RETURN NULL; END IF; RETURN NEW; END$$;
 CREATE TRIGGER once BEFORE INSERT ON @@.operations FOR EACH ROW EXECUTE FUNCTION @@.once()`)
-	once, report := keyed(g.s), succeeded(mustAdmit(t, g.s, keyed(g.s)))
+	once, report := keyedOp(g.s), reportSuccess(mustAdmit(t, g.s, keyedOp(g.s)))
 	once.Caller.Principal, report.Reason = "once", "broken"
-	g.together(t, nothing, g.admits(t, keyed(g.s), true, ""), g.admits(t, once, false, ""), func() {
+	g.runBatch(t, nothing, g.admitCall(t, keyedOp(g.s), true, ""), g.admitCall(t, once, false, ""), func() {
 		ok, err := g.s.Report(t.Context(), report) // the last statement of the group
 		wantError(t, err, "", "PostgreSQL rejected")
 		if ok {
@@ -248,36 +248,36 @@ CREATE TRIGGER once BEFORE INSERT ON @@.operations FOR EACH ROW EXECUTE FUNCTION
 
 // TestGroupDoesNotWait: one member waits for another transaction. The others don't.
 func TestGroupDoesNotWait(t *testing.T) {
-	g := startGrouping(t)
-	late := keyed(g.s)
+	g := newBatchFixture(t)
+	late := keyedOp(g.s)
 	competitor := g.hold(t, rowOf, late.ID)
 	var others sync.WaitGroup
 	var calls []func()
 	for i := range 3 {
 		others.Add(1)
-		n := keyed(g.s)
+		n := keyedOp(g.s)
 		n.Use.Name = fmt.Sprint("other ", i)
 		calls = append(calls, func() {
 			defer others.Done()
-			g.admits(t, n, true, "")()
+			g.admitCall(t, n, true, "")()
 		})
 	}
 	var end sync.WaitGroup
-	g.together(t, func() {
+	g.runBatch(t, func() {
 		end.Go(func() {
 			others.Wait()
 			competitor.run(t, "ROLLBACK")
 		})
-	}, append(calls, g.admits(t, late, true, ""))...)
+	}, append(calls, g.admitCall(t, late, true, ""))...)
 	end.Wait()
 }
 
 // TestGroupWithLockedRow: the other members of the group still share their commits, which can be slow.
 func TestGroupWithLockedRow(t *testing.T) { // [G1]
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	ids := make([]driver.OperationID, 64)
 	for i := range ids {
-		ids[i] = mustAdmit(t, g.s, keyed(g.s)).ID
+		ids[i] = mustAdmit(t, g.s, keyedOp(g.s)).ID
 	}
 	competitor := g.hold(t, "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE", ids[0])
 	var others, end sync.WaitGroup
@@ -294,8 +294,8 @@ func TestGroupWithLockedRow(t *testing.T) { // [G1]
 		others.Wait()
 		competitor.run(t, "ROLLBACK")
 	})
-	first := mustAdmit(t, g.s, keyed(g.s)).ID
-	g.behind(&g.s.changes, func() { change(first) }, nothing, calls...)
+	first := mustAdmit(t, g.s, keyedOp(g.s)).ID
+	g.runBatchAfter(&g.s.changes, func() { change(first) }, nothing, calls...)
 	end.Wait()
 
 	if n := g.count(t, "SELECT count(*) FROM @@.operations WHERE id = ANY ($1) AND takeovers = 1", ids); n != len(ids) {
@@ -309,14 +309,14 @@ func TestGroupWithLockedRow(t *testing.T) { // [G1]
 
 // TestCanceledRequestsDoNotRunAfterOutage: requests whose callers left during an outage don't run after it.
 func TestCanceledRequestsDoNotRunAfterOutage(t *testing.T) {
-	g := startGrouping(t)
-	late, inTime := keyed(g.s), keyed(g.s)
-	g.together(t, func() {
+	g := newBatchFixture(t)
+	late, inTime := keyedOp(g.s), keyedOp(g.s)
+	g.runBatch(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()
 		first := g.s.writes.pending[0]
 		first.enqueuedAt = first.enqueuedAt.Add(-g.s.identity.Timings.StoreCallTimeout)
-	}, g.admits(t, late, false, driver.ErrNotConfirmed), g.admits(t, inTime, true, ""))
+	}, g.admitCall(t, late, false, driver.ErrNotConfirmed), g.admitCall(t, inTime, true, ""))
 	if n := g.count(t, "SELECT count(*) FROM @@.operations"); n != 2 {
 		t.Errorf("there are %d operations, want the first one and one of the two that waited", n)
 	}
@@ -325,7 +325,7 @@ func TestCanceledRequestsDoNotRunAfterOutage(t *testing.T) {
 // TestLockedRowDoesNotExhaustThePool: requests that wait for another transaction leave connections for the
 // others, and hold up no group. The pooler has fewer sessions than the store has connections.
 func TestLockedRowDoesNotExhaustThePool(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := via.open(t, Options{
 			Timings: timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second},
 		}, "pool_max_conns=8")
@@ -347,7 +347,7 @@ func TestLockedRowDoesNotExhaustThePool(t *testing.T) {
 				"AND wait_event_type = 'Lock'"
 			p.await(t, atServer)
 			for range 10 {
-				wantError(t, s.Change(t.Context(), mustAdmit(t, s, keyed(s)).ID, addTakeover), "")
+				wantError(t, s.Change(t.Context(), mustAdmit(t, s, keyedOp(s)).ID, addTakeover), "")
 			}
 			if n := p.count(t, atServer); n != 1 {
 				t.Errorf("%d requests wait at the server, want 1", n)
@@ -356,7 +356,7 @@ func TestLockedRowDoesNotExhaustThePool(t *testing.T) {
 			repeats.Wait()
 			p.await(t, "SELECT count(*) FROM @@.operations WHERE id = '"+id.String()+"'")
 		}
-		n, inTx, grant := keyed(s), keyed(s), issued(t, s)
+		n, inTx, grant := keyedOp(s), keyedOp(s), grantedOp(t, s)
 		wait(&s.writes, rowOf, n.ID, func() error {
 			_, _, err := s.Admit(t.Context(), n)
 			return err
@@ -387,16 +387,16 @@ func TestLockedRowDoesNotExhaustThePool(t *testing.T) {
 // pooler. A decision's error or panic reaches only its own caller, and the decision of a caller that left isn't
 // made.
 func TestQueuedWritesShareOneCommit(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		g := &grouping{place: p}
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		g := &batchFixture{fixture: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
 		var ids []driver.OperationID
 		var admissions []func()
 		for range 4 {
-			n := keyed(g.s)
-			ids, admissions = append(ids, n.ID), append(admissions, g.admits(t, n, true, ""))
+			n := keyedOp(g.s)
+			ids, admissions = append(ids, n.ID), append(admissions, g.admitCall(t, n, true, ""))
 		}
-		g.together(t, nothing, admissions...)
+		g.runBatch(t, nothing, admissions...)
 		const commits = "SELECT count(DISTINCT xmin::text) FROM @@.operations WHERE id = ANY ($1)"
 		if n := p.count(t, commits, ids); n != 1 {
 			t.Errorf("the admissions took %d commits, want 1", n)
@@ -405,8 +405,8 @@ func TestQueuedWritesShareOneCommit(t *testing.T) {
 			return func() { wantError(t, g.s.Change(t.Context(), id, addTakeover), class) }
 		}
 		ctx, leave := context.WithCancel(t.Context())
-		left, missing := make(chan struct{}), change(keyed(g.s).ID, driver.ErrNotFound)
-		g.behind(&g.s.changes, missing, func() {
+		left, missing := make(chan struct{}), change(keyedOp(g.s).ID, driver.ErrNotFound)
+		g.runBatchAfter(&g.s.changes, missing, func() {
 			leave()
 			<-left
 		}, change(ids[0], ""), change(ids[1], ""), missing, func() {
@@ -435,7 +435,7 @@ func TestUnresponsiveConnectionsAreAbandoned(t *testing.T) {
 			t.Parallel()
 			var network pgtest.Network
 			tm := timings.Timings{StoreCallTimeout: time.Second}
-			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+			s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t,
 				Options{Timings: tm, dial: network.Dial}, "pool_max_conns=4")
 			t.Cleanup(func() { network.SetDown(true) }) // so that Close doesn't wait
 			var all []*pgxpool.Conn
@@ -450,14 +450,14 @@ func TestUnresponsiveConnectionsAreAbandoned(t *testing.T) {
 				conn.Release()
 			}
 			time.Sleep(idle)
-			network.Silence()
+			network.DropTraffic()
 			start := time.Now()
 			for admitted := false; !admitted; {
 				if time.Since(start) > s.connTimeout()/2 {
 					t.Fatal("all requests wait for a dead connection")
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), tm.StoreCallTimeout)
-				_, admitted, _ = s.Admit(ctx, keyed(s))
+				_, admitted, _ = s.Admit(ctx, keyedOp(s))
 				cancel()
 			}
 		})

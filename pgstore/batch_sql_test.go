@@ -31,8 +31,8 @@ func TestBatchItemsKeepTheirOwnValues(t *testing.T) {
 		"reason":            {report: func(r *driver.Report) { r.Reason = "other" }},
 		"status":            {report: func(r *driver.Report) { r.Status = driver.Failed }},
 	}
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		g := &grouping{place: p}
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		g := &batchFixture{fixture: p}
 		g.s = via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}, dial: g.network.Dial})
 		for name, d := range differences {
 			admitted := g.admitAlike(t, name, d.admission)
@@ -41,7 +41,7 @@ func TestBatchItemsKeepTheirOwnValues(t *testing.T) {
 	})
 }
 
-func (g *grouping) stored(t *testing.T, id driver.OperationID) driver.Operation {
+func (g *batchFixture) stored(t *testing.T, id driver.OperationID) driver.Operation {
 	t.Helper()
 	k, err := g.s.Find(t.Context(), id)
 	if err != nil || k.Operation == nil {
@@ -51,18 +51,18 @@ func (g *grouping) stored(t *testing.T, id driver.OperationID) driver.Operation 
 }
 
 // admitAlike admits three operations in one group. differ changes one of them, and can be nil.
-func (g *grouping) admitAlike(
+func (g *batchFixture) admitAlike(
 	t *testing.T, what string, differ func(*driver.NewOperation),
 ) (admitted []driver.Operation) {
-	members := []driver.NewOperation{keyed(g.s), keyed(g.s), keyed(g.s)}
+	members := []driver.NewOperation{keyedOp(g.s), keyedOp(g.s), keyedOp(g.s)}
 	if differ != nil {
 		differ(&members[1])
 	}
 	var calls []func()
 	for _, n := range members {
-		calls = append(calls, g.admits(t, n, true, ""))
+		calls = append(calls, g.admitCall(t, n, true, ""))
 	}
-	g.together(t, func() {}, calls...)
+	g.runBatch(t, func() {}, calls...)
 	for _, n := range members {
 		got := g.stored(t, n.ID)
 		if want := n.At(got.CreatedAt, time.Time{}); !reflect.DeepEqual(got, want) {
@@ -74,8 +74,10 @@ func (g *grouping) admitAlike(
 }
 
 // reportAlike reports the outcomes of three operations in one group. differ changes one of them, and can be nil.
-func (g *grouping) reportAlike(t *testing.T, what string, admitted []driver.Operation, differ func(*driver.Report)) {
-	reports := []driver.Report{succeeded(admitted[0]), succeeded(admitted[1]), succeeded(admitted[2])}
+func (g *batchFixture) reportAlike(t *testing.T, what string, admitted []driver.Operation,
+	differ func(*driver.Report),
+) {
+	reports := []driver.Report{reportSuccess(admitted[0]), reportSuccess(admitted[1]), reportSuccess(admitted[2])}
 	if differ != nil {
 		differ(&reports[1])
 	}
@@ -87,7 +89,7 @@ func (g *grouping) reportAlike(t *testing.T, what string, admitted []driver.Oper
 			}
 		})
 	}
-	g.together(t, func() {}, calls...)
+	g.runBatch(t, func() {}, calls...)
 	for _, r := range reports {
 		if got := g.stored(t, r.ID); got.Status != r.Status || got.Reason != r.Reason {
 			t.Errorf("another %s: the row is %s with the reason %q, want %s with %q",

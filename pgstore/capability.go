@@ -29,16 +29,16 @@ type capability struct {
 }
 
 //go:embed capabilities/notifications.sql
-var noticesSchema string
+var notificationsSchema string
 
 //go:embed capabilities/approvals.sql
 var approvalsSchema string
 
 //go:embed capabilities/quota.sql
-var countsSchema string
+var quotaSchema string
 
 //go:embed capabilities/audit_log.sql
-var adminLogSchema string
+var auditLogSchema string
 
 //go:embed capabilities/retention.sql
 var retentionsSchema string
@@ -46,28 +46,28 @@ var retentionsSchema string
 // The names of the capabilities, and the schema versions of their rules. "Notices" are notifications, and
 // "counts" are the daily quotas of auto-approval rules.
 const (
-	capAdminLog      = rules.AdminLogName
-	capNotices       = "notices"
+	capAuditLog      = rules.AdminLogName
+	capNotifications = "notices"
 	capApprovals     = "approvals"
 	approvalsVersion = 2
-	capCounts        = "counts"
-	countsVersion    = 3
+	capQuota         = "counts"
+	quotaVersion     = 3
 	capRetentions    = "retentions"
 )
 
 // capabilities returns all capabilities, oldest first.
 func capabilities() []capability {
 	return []capability{{
-		name: capNotices, tables: []string{"notices"}, schema: noticesSchema,
+		name: capNotifications, tables: []string{"notices"}, schema: notificationsSchema,
 		purgeSQL: "DELETE FROM pawl.notices WHERE operation_id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
 		name: capApprovals, tables: []string{"guarded_kinds", "requests"}, ruleVersion: approvalsVersion,
 		schema:   approvalsSchema + createIndexesSQL("requests"),
 		purgeSQL: "DELETE FROM pawl.requests WHERE id = ANY ((SELECT c.ids FROM chosen AS c)::uuid[])",
 	}, {
-		name: capCounts, tables: []string{"places"}, schema: countsSchema, ruleVersion: countsVersion,
+		name: capQuota, tables: []string{"places"}, schema: quotaSchema, ruleVersion: quotaVersion,
 	}, {
-		name: capAdminLog, tables: []string{"admin_log"}, schema: adminLogSchema,
+		name: capAuditLog, tables: []string{"admin_log"}, schema: auditLogSchema,
 	}, {
 		name: capRetentions, tables: []string{"retentions", "expiring"}, schema: retentionsSchema,
 	}}
@@ -163,7 +163,7 @@ func (s *Store) maxSupportedVersion(v serverInfo) (version int, obstacle string)
 func (s *Store) assumedServerInfo() serverInfo {
 	v := s.server
 	v.disabled = maps.Clone(v.disabled)
-	delete(v.disabled, capCounts)
+	delete(v.disabled, capQuota)
 	return v
 }
 

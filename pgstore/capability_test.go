@@ -27,7 +27,7 @@ func laterVersion() Options {
 }
 
 // upgrade migrates the store as the later version.
-func (p *place) upgrade(t *testing.T) error {
+func (p *fixture) upgrade(t *testing.T) error {
 	o := laterVersion()
 	o.Schema = p.schema
 	return Migrate(t.Context(), p.dsn, &o)
@@ -38,10 +38,10 @@ func errorOf[T any](_ T, err error) error { return err }
 // TestUnusableTableDisablesOnlyItsCapability: if a role can't use the table of a capability, only that
 // capability is off. A repair turns it on again for a running instance.
 func TestUnusableTableDisablesOnlyItsCapability(t *testing.T) {
-	each(t, func(t *testing.T, major int, dsn string) {
-		ctx, p, server := t.Context(), newPlace(t, dsn), pgtest.Shared(t, major)
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
+		ctx, p, server := t.Context(), newFixture(t, dsn), pgtest.SharedServer(t, major)
 		app, options := server.Role(t), &Options{Schema: p.schema}
-		instance := &place{dsn: pgtest.With(dsn, app), schema: p.schema}
+		instance := &fixture{dsn: pgtest.With(dsn, app), schema: p.schema}
 		repair := func() {
 			wantError(t, Migrate(ctx, dsn, options), "")
 			p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+
@@ -65,7 +65,7 @@ func TestUnusableTableDisablesOnlyItsCapability(t *testing.T) {
 			}
 			wantError(t, errorOf(s.CountBacklog(ctx, time.Hour)), "")
 			facts, err := Inspect(ctx, instance.dsn, options)
-			if says(t, facts.Warnings, advice); err != nil || facts.Problems != nil {
+			if wantText(t, facts.Warnings, advice); err != nil || facts.Problems != nil {
 				t.Errorf("after %s, the problems are %q, error = %v", damage, facts.Problems, err)
 			}
 			p.exec(t, "TRUNCATE @@.operations, @@.grants, @@.entries")
@@ -73,7 +73,7 @@ func TestUnusableTableDisablesOnlyItsCapability(t *testing.T) {
 			if r, err := s.Purge(ctx, 10); err != nil || r.Operations != 1 {
 				t.Errorf("after %s, Purge did %+v, error = %v", damage, r, err)
 			}
-			mustAdmit(t, s, issued(t, s))
+			mustAdmit(t, s, grantedOp(t, s))
 			repair()
 			wantError(t, errorOf(s.TakeNotices(ctx, nil, 1, time.Second)), "")
 		}
@@ -83,11 +83,11 @@ func TestUnusableTableDisablesOnlyItsCapability(t *testing.T) {
 // TestMigrationDoesNotWaitForWriters: no kind of migration waits for a transaction that writes. The new table
 // belongs to the owner of the others, also if a superuser adds it.
 func TestMigrationDoesNotWaitForWriters(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	owner := server.Role(t)
-	p := newPlace(t, server.Database(t, "OWNER", owner))
-	s := (&place{dsn: pgtest.With(p.dsn, owner), schema: p.schema}).open(t, Options{})
-	writer := newPlace(t, p.dsn)
+	p := newFixture(t, server.Database(t, "OWNER", owner))
+	s := (&fixture{dsn: pgtest.With(p.dsn, owner), schema: p.schema}).open(t, Options{})
+	writer := newFixture(t, p.dsn)
 	writer.exec(t,
 		withSchema(p.schema, "BEGIN; LOCK pawl.meta, pawl.operations, pawl.grants, pawl.entries IN ROW EXCLUSIVE MODE"))
 	for _, migrate := range []func(){
@@ -111,32 +111,32 @@ func TestMigrationDoesNotWaitForWriters(t *testing.T) {
 // TestRuleLocksOutInstancesThatCannotApplyIt: a rule stops each instance that doesn't know it or can't read it,
 // and no other.
 func TestRuleLocksOutInstancesThatCannotApplyIt(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	ctx, p, app := t.Context(), newFixture(t, server.Database(t)), server.Role(t)
 	present := p.open(t, Options{})
 	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app)
-	instance := &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
+	instance := &fixture{dsn: pgtest.With(p.dsn, app), schema: p.schema}
 	wantError(t, p.upgrade(t), "")
 	later, withoutRights := p.open(t, laterVersion()), instance.open(t, laterVersion())
 	wantError(t, withoutRights.enableRule(ctx, limitsRule), driver.ErrMisconfigured, "pawl check")
-	mustAdmit(t, present, keyed(present))
-	mustAdmit(t, withoutRights, keyed(present))
+	mustAdmit(t, present, keyedOp(present))
+	mustAdmit(t, withoutRights, keyedOp(present))
 
 	for range 2 {
 		wantError(t, p.open(t, laterVersion()).enableRule(ctx, limitsRule), "")
 	}
 	everyCall(t, later)
 	for s, why := range map[*Store]string{present: "upgrade Pawl", withoutRights: "the rule for limits is enabled"} {
-		refuses(t, s, keyed(s), driver.ErrMisconfigured, why)
-		refuses(t, s, issued(t, later), driver.ErrMisconfigured, why)
-		_, _, err := s.PerformTx(ctx, keyed(s), func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) {
+		wantRejected(t, s, keyedOp(s), driver.ErrMisconfigured, why)
+		wantRejected(t, s, grantedOp(t, later), driver.ErrMisconfigured, why)
+		_, _, err := s.PerformTx(ctx, keyedOp(s), func(context.Context, pgx.Tx, driver.Operation) ([]byte, error) {
 			return nil, nil
 		})
 		wantError(t, err, driver.ErrMisconfigured, why)
 		for _, err := range []error{
-			s.InTx(ctx, admitIn(keyed(s))),
+			s.InTx(ctx, admitIn(keyedOp(s))),
 			errorOf(s.Check(ctx)),
-			errorOf(instance.try(t, s.options)),
+			errorOf(instance.tryOpen(t, s.options)),
 		} {
 			wantError(t, err, driver.ErrMisconfigured, why)
 		}
@@ -146,17 +146,17 @@ func TestRuleLocksOutInstancesThatCannotApplyIt(t *testing.T) {
 	wantError(t, p.upgrade(t), driver.ErrMisconfigured, "the rule for limits is enabled", "restore a backup")
 	facts, err := later.Check(ctx)
 	wantError(t, err, "")
-	says(t, facts.Problems, "the rule for limits is enabled")
+	wantText(t, facts.Problems, "the rule for limits is enabled")
 }
 
 // TestRuleWaitsForAdmissions: no admission that began without the rule commits after the rule is on.
 func TestRuleWaitsForAdmissions(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	later, present := p.open(t, laterVersion()), p.open(t, Options{})
 	const waiting = "SELECT count(*) FROM pg_locks WHERE relation = '@@.operations'::regclass AND NOT granted"
 	on := make(chan error, 1)
 	err := present.InTx(t.Context(), func(ctx context.Context, _ pgx.Tx, in driver.Writer) error {
-		mustAdmit(t, in, keyed(present))
+		mustAdmit(t, in, keyedOp(present))
 		go func() { on <- later.enableRule(t.Context(), limitsRule) }()
 		p.await(t, waiting)
 		return ctx.Err()
@@ -166,7 +166,7 @@ func TestRuleWaitsForAdmissions(t *testing.T) {
 
 // Version 0.1 works alongside the new tables. Enabling a rule locks it out, even while it is running.
 func TestOlderVersionWorksUntilARuleIsEnabled(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.schema = "pawl"
 	released := releasedtest.Start(t, p.dsn)
 	p.exec(t, "DROP TABLE @@.notices") // version 0.1 must accept the table that this version creates
@@ -191,12 +191,12 @@ func TestOlderVersionWorksUntilARuleIsEnabled(t *testing.T) {
 // TestRoleWorksWithoutPrivilegesOnApprovalTables: after a migration, a role that wasn't given the new tables
 // works as before.
 func TestRoleWorksWithoutPrivilegesOnApprovalTables(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	ctx, p, app := t.Context(), newFixture(t, server.Database(t)), server.Role(t)
 	p.open(t, Options{})
 	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app+
 		"; REVOKE ALL ON @@.requests, @@.guarded_kinds FROM "+app)
-	s := (&place{dsn: pgtest.With(p.dsn, app), schema: p.schema}).open(t, Options{})
+	s := (&fixture{dsn: pgtest.With(p.dsn, app), schema: p.schema}).open(t, Options{})
 	everyCall(t, s)
 	wantError(t, errorOf(s.CountBacklog(ctx, time.Hour)), "")
 	_, _, counted := s.CountWaiting(ctx)

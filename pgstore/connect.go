@@ -30,7 +30,7 @@ func (s *Store) buildPoolConfig(ctx context.Context, dsn string) (*pgxpool.Confi
 	c := config.ConnConfig
 	if value, ok := c.RuntimeParams[durableStorageParam]; ok {
 		delete(c.RuntimeParams, durableStorageParam)
-		if s.skipsFsyncCheck, err = strconv.ParseBool(value); err != nil {
+		if s.skipsDurabilityChecks, err = strconv.ParseBool(value); err != nil {
 			return nil, misconfigured("%s is %q; use true or false%s",
 				durableStorageParam, value, strayCharHint("it", value))
 		}

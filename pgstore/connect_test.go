@@ -16,9 +16,9 @@ import (
 // TestConnectionString opens a store with unusual parameters of the driver. Those that the store can't work
 // with are named, and nothing is called an outage that isn't one.
 func TestConnectionString(t *testing.T) {
-	dsn := pgtest.Shared(t, pgtest.Newest(t)).Database(t)
-	usual := newPlace(t, dsn).open(t, Options{})
-	p := &place{dsn: dsn, schema: usual.options.Schema}
+	dsn := pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)
+	usual := newFixture(t, dsn).open(t, Options{})
+	p := &fixture{dsn: dsn, schema: usual.options.Schema}
 	for _, parameter := range []string{
 		"pool_health_check_period=0s", "pool_health_check_period=-1s", "pool_max_conns=1", "pool_min_conns=9",
 		"pool_min_idle_conns=9",
@@ -52,9 +52,9 @@ func TestConnectionString(t *testing.T) {
 
 // TestConnectionRefused connects to what can't be connected to.
 func TestConnectionRefused(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	var network pgtest.Network
-	socket := parsed(t, server.DSN("postgres", "postgres"))
+	socket := mustParseDSN(t, server.DSN("postgres", "postgres"))
 	toSocket := func(ctx context.Context, _, _ string) (net.Conn, error) { // over TCP, as the driver sees it
 		kind, address := pgconn.NetworkAddress(socket.Host, socket.Port)
 		return network.Dial(ctx, kind, address)

@@ -34,7 +34,7 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var network pgtest.Network
-			s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+			s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t,
 				Options{dial: network.Dial}, "pool_max_conns=1")
 			gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true}, pawl.Handle(refunder{}))
 			wantError(t, err, "")
@@ -43,7 +43,7 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 			wantError(t, err, "")
 			requestAndRun(t, gate, desk, "first") // prepares the statements
 			var trips atomic.Int64
-			network.Disturb(func([]byte) error { trips.Add(1); return nil }, nil)
+			network.SetHooks(func([]byte) error { trips.Add(1); return nil }, nil)
 			requestAndRun(t, gate, desk, "second")
 			if got := int(trips.Load()); got != c.want {
 				t.Errorf("the action took %d round trips, want %d", got, c.want)
@@ -56,7 +56,7 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 // they include the intent.
 func TestRoundTripsOfAnAutoApprovedTask(t *testing.T) {
 	var network pgtest.Network
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t,
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t,
 		Options{dial: network.Dial}, "pool_max_conns=1")
 	gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true})
 	wantError(t, err, "")
@@ -70,7 +70,7 @@ func TestRoundTripsOfAnAutoApprovedTask(t *testing.T) {
 		Rights: []string{access.Execute},
 	})
 	var trips atomic.Int64
-	network.Disturb(func([]byte) error { trips.Add(1); return nil }, nil)
+	network.SetHooks(func([]byte) error { trips.Add(1); return nil }, nil)
 	for _, id := range []string{"first", "second"} { // the first one prepares the statements
 		trips.Store(0)
 		intent := api.Intent{Kind: "refund", Details: []byte("{}")}
@@ -119,8 +119,8 @@ func pendingStep(n driver.NewOperation, maxWaiting int) decideFunc {
 
 // A batch reads without a lock, so another instance can write in between [Q4].
 func TestStepIsDecidedAgainAfterAConcurrentWrite(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		s, rival := p.open(t, Options{}), p.open(t, Options{})
 		wantError(t, s.Guard(t.Context(), []string{"other"}), "")
 		var n driver.NewOperation
@@ -161,7 +161,7 @@ func TestStepIsDecidedAgainAfterAConcurrentWrite(t *testing.T) {
 			{"a grant", false, func() error { return errorOf(rival.Issue(t.Context(), issuance())) }, 2},
 			{"a purge", true, func() error { p.exec(t, "DELETE FROM @@.requests"); return nil }, 2},
 		} {
-			n = keyed(s)
+			n = keyedOp(s)
 			n.Use.Issuer = s.identity.Realm
 			if c.exists {
 				wantError(t, write(), "")
@@ -184,10 +184,10 @@ func TestStepIsDecidedAgainAfterAConcurrentWrite(t *testing.T) {
 }
 
 // considerTogether makes one batch of new requests from one requester.
-func (g *grouping) considerTogether(t *testing.T, requests, maxWaiting int) {
+func (g *batchFixture) considerTogether(t *testing.T, requests, maxWaiting int) {
 	wantError(t, g.s.Guard(t.Context(), []string{"other"}), "")
 	consider := func(decide func(driver.NewOperation, int) decideFunc) func() {
-		n := keyed(g.s)
+		n := keyedOp(g.s)
 		return func() { wantError(t, errorOf(g.s.Consider(t.Context(), n.ID, decide(n, maxWaiting))), "") }
 	}
 	var calls []func()
@@ -197,11 +197,11 @@ func (g *grouping) considerTogether(t *testing.T, requests, maxWaiting int) {
 	writeNothing := func(driver.NewOperation, int) decideFunc {
 		return func(driver.Known) (driver.Step, error) { return driver.Step{}, nil }
 	}
-	g.behind(&g.s.requestWrites, consider(writeNothing), func() {}, calls...)
+	g.runBatchAfter(&g.s.requestWrites, consider(writeNothing), func() {}, calls...)
 }
 
 func TestConcurrentRequestsShareOneTransaction(t *testing.T) {
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	g.considerTogether(t, 8, 100)
 	if n := g.count(t, "SELECT count(DISTINCT xmin::text) FROM @@.requests HAVING count(*) = 8"); n != 1 {
 		t.Errorf("%d transactions wrote the requests", n)
@@ -209,7 +209,7 @@ func TestConcurrentRequestsShareOneTransaction(t *testing.T) {
 }
 
 func TestBatchCountsItsOwnPendingRequests(t *testing.T) { // [Q10]
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	g.considerTogether(t, 8, 3)
 	if n := g.count(t, "SELECT count(*) FROM @@.requests"); n != 3 {
 		t.Errorf("%d requests are pending, want 3", n)
@@ -217,9 +217,9 @@ func TestBatchCountsItsOwnPendingRequests(t *testing.T) { // [Q10]
 }
 
 func TestLockedRequestDelaysNoOtherRequest(t *testing.T) {
-	g := startGrouping(t)
+	g := newBatchFixture(t)
 	wantError(t, g.s.Guard(t.Context(), []string{"other"}), "")
-	locked, other := keyed(g.s), keyed(g.s)
+	locked, other := keyedOp(g.s), keyedOp(g.s)
 	consider := func(n driver.NewOperation) error { return errorOf(g.s.Consider(t.Context(), n.ID, pendingStep(n, 0))) }
 	wantError(t, consider(locked), "")
 	holder := g.hold(t, "SELECT FROM @@.requests FOR UPDATE")
@@ -234,10 +234,10 @@ func TestLockedRequestDelaysNoOtherRequest(t *testing.T) {
 
 // Version 0.3 looks for new duplicates only as far back as the oldest open transaction [Q13].
 func TestRequestGetsItsTimeInsideItsTransaction(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
 	wantError(t, s.Guard(t.Context(), []string{"other"}), "")
-	n := keyed(s)
+	n := keyedOp(s)
 	_, err := s.Consider(t.Context(), n.ID, func(k driver.Known) (driver.Step, error) {
 		const open = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() " +
 			"AND application_name = 'pawl' AND xact_start <= $1"
@@ -251,7 +251,7 @@ func TestRequestGetsItsTimeInsideItsTransaction(t *testing.T) {
 
 // The callers stop waiting, but their statements keep running, and still count.
 func TestSlowListsLeaveConnectionsForActions(t *testing.T) { // [G2]
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{}, "pool_max_conns=4")
 	desk := deskOn(t, s)
 	blocker := p.hold(t, "LOCK TABLE @@.admin_log")
@@ -266,7 +266,7 @@ func TestSlowListsLeaveConnectionsForActions(t *testing.T) { // [G2]
 		"AND wait_event_type = 'Lock'"
 	p.await(t, "SELECT ("+blocked+") / 2")
 	for i := range 2 {
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 		askAndAnswer(t, desk, fmt.Sprint(i), true)
 		if n := p.count(t, blocked); n != 2 {
 			t.Errorf("lists hold %d of 4 connections, want 2", n)

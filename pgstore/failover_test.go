@@ -15,20 +15,20 @@ import (
 // TestFailoverBehindPoolers: each server has its own PgBouncer, which keeps its clients while the server changes its
 // role. Whichever call meets the demoted server reports an outage, and the next call finds the new primary [A1, A6].
 func TestFailoverBehindPoolers(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	first := r.primary.Pooler(t, r.primary.DSN("postgres", "postgres"))
 	second := r.standby.Pooler(t, r.standby.DSN("postgres", "postgres"))
-	both := &place{
+	both := &fixture{
 		schema: r.schema,
-		dsn:    pgtest.With(first, "", "host="+parsed(t, first).Host+","+parsed(t, second).Host),
+		dsn:    pgtest.With(first, "", "host="+mustParseDSN(t, first).Host+","+mustParseDSN(t, second).Host),
 	}
-	used := keyed(both.open(t, Options{}))
+	used := keyedOp(both.open(t, Options{}))
 	calls := []struct {
 		class driver.Class
 		do    func(*Store) error
 	}{
-		{driver.ErrNotConfirmed, func(s *Store) error { _, _, err := s.Admit(t.Context(), keyed(s)); return err }},
-		{driver.ErrNotConfirmed, func(s *Store) error { return s.InTx(t.Context(), admitIn(keyed(s))) }},
+		{driver.ErrNotConfirmed, func(s *Store) error { _, _, err := s.Admit(t.Context(), keyedOp(s)); return err }},
+		{driver.ErrNotConfirmed, func(s *Store) error { return s.InTx(t.Context(), admitIn(keyedOp(s))) }},
 		{driver.ErrUnavailable, func(s *Store) error { return s.Change(t.Context(), used.ID, addTakeover) }},
 		{driver.ErrUnavailable, func(s *Store) error { _, err := s.Find(t.Context(), used.ID); return err }},
 		{driver.ErrUnavailable, func(s *Store) error { _, err := s.Check(t.Context()); return err }},
@@ -36,7 +36,7 @@ func TestFailoverBehindPoolers(t *testing.T) {
 	stores := make([]*Store, len(calls))
 	for i := range stores {
 		stores[i] = both.open(t, Options{}, "pool_max_conns=2")
-		admitted(t, stores[i], used)
+		retryAdmit(t, stores[i], used)
 	}
 
 	var data string
@@ -49,7 +49,7 @@ func TestFailoverBehindPoolers(t *testing.T) {
 		wantError(t, c.do(stores[i]), c.class, "the server is a standby")
 		wantError(t, c.do(stores[i]), "")
 	}
-	refuses(t, (&place{dsn: second, schema: r.schema}).open(t, Options{}), used, "")
+	wantRejected(t, (&fixture{dsn: second, schema: r.schema}).open(t, Options{}), used, "")
 	_, err := Open(t.Context(), first, nil)
 	wantError(t, err, driver.ErrMisconfigured, "leads to a standby")
 }
@@ -63,15 +63,15 @@ func TestDocumentedQueryFindsStandbyToPromote(t *testing.T) {
 		t.Fatal(err)
 	}
 	position := regexp.MustCompile(`SELECT .*pg_last_wal[^;]*`).Find(page)
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	s := r.open(t, Options{Replicated: true})
 	var before string
 	r.query(t, &before, "SELECT pg_current_wal_insert_lsn()::text")
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	r.primary.Kill(t)
 	r.standby.Restart(t)
 	r.standby.Await(t, "SELECT pg_last_wal_replay_lsn() > $1::pg_lsn", before)
-	standby := newPlace(t, r.standby.DSN("postgres", "postgres"))
+	standby := newFixture(t, r.standby.DSN("postgres", "postgres"))
 	if standby.count(t, fmt.Sprintf("SELECT count(*) WHERE (%s) > $1::pg_lsn", position), before) != 1 {
 		t.Errorf("%s is before the last admission, although the standby has it", position)
 	}
@@ -81,9 +81,9 @@ func TestDocumentedQueryFindsStandbyToPromote(t *testing.T) {
 // relied on it would approve the action again, and after a failover, both grants would run. So each call that
 // reads the row waits for the standby [A13].
 func TestReadOfUnreplicatedRowWaitsForStandby(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	s := r.open(t, Options{Replicated: true})
-	n, ctx := issued(t, s), t.Context()
+	n, ctx := grantedOp(t, s), t.Context()
 	grant := driver.Issuance{
 		StoreID:  n.StoreID,
 		ID:       n.ID,
@@ -102,7 +102,7 @@ func TestReadOfUnreplicatedRowWaitsForStandby(t *testing.T) {
 		Intent:    n.Intent,
 		ExpiresAt: time.Now(),
 	}
-	request := &driver.Request{ID: keyed(s).ID}
+	request := &driver.Request{ID: keyedOp(s).ID}
 	consider := func(q *driver.Request) func() error {
 		return func() error {
 			return errorOf(s.Consider(ctx, request.ID, func(driver.Known) (driver.Step, error) {
@@ -118,8 +118,8 @@ func TestReadOfUnreplicatedRowWaitsForStandby(t *testing.T) {
 		{"Guard", func() error { return s.Guard(ctx, []string{"other"}) }},
 		{"Guard again", func() error { return s.Guard(ctx, []string{"other"}) }},
 		{"RequireCounting again", func() error { return s.RequireCounting(ctx) }},
-		{"TakePlace", func() error { return errorOf(s.TakePlace(ctx, placeFor(s, 1, 1))) }},
-		{"TakePlace of a full count", func() error { return errorOf(s.TakePlace(ctx, placeFor(s, 2, 1))) }},
+		{"TakePlace", func() error { return errorOf(s.TakePlace(ctx, slotFor(s, 1, 1))) }},
+		{"TakePlace of a full count", func() error { return errorOf(s.TakePlace(ctx, slotFor(s, 2, 1))) }},
 		{"Consider", consider(request)},
 		{"Consider without a write", consider(nil)},
 		{"Find of a request", func() error { return errorOf(s.Find(ctx, request.ID)) }},
@@ -158,10 +158,10 @@ func TestReadOfUnreplicatedRowWaitsForStandby(t *testing.T) {
 // TestOpenDuringFailover: an instance that starts while there is no primary must try again, and not ask for
 // other settings.
 func TestOpenDuringFailover(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	r.primary.Kill(t)
 	both := fmt.Sprintf("user=postgres host=%s,%s",
-		parsed(t, r.dsn).Host, parsed(t, r.standby.DSN("postgres", "postgres")).Host)
+		mustParseDSN(t, r.dsn).Host, mustParseDSN(t, r.standby.DSN("postgres", "postgres")).Host)
 	_, err := Open(t.Context(), both, nil)
 	wantError(t, err, driver.ErrUnavailable, "no server is the primary", "the server is a standby")
 	r.primary.Restart(t)

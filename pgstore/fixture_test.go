@@ -16,8 +16,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// place is one schema on a server.
-type place struct {
+// fixture is one schema on a server.
+type fixture struct {
 	dsn    string
 	schema string
 	clock  bool // the statements read a clock that the test moves, instead of the server's
@@ -27,10 +27,10 @@ type place struct {
 	side *pgx.Conn // what the test does behind the store's back
 }
 
-// newPlace returns an empty schema, which goes with the test.
-func newPlace(t *testing.T, dsn string) *place {
+// newFixture returns an empty schema, which goes with the test.
+func newFixture(t *testing.T, dsn string) *fixture {
 	t.Helper()
-	p := &place{dsn: dsn, schema: "s" + strings.ReplaceAll(uuid.NewString(), "-", "")}
+	p := &fixture{dsn: dsn, schema: "s" + strings.ReplaceAll(uuid.NewString(), "-", "")}
 	t.Cleanup(func() {
 		ctx := context.Background()
 		if p.side != nil {
@@ -42,7 +42,7 @@ func newPlace(t *testing.T, dsn string) *place {
 }
 
 // withClock gives the schema a clock that stands still until the test moves it.
-func (p *place) withClock(t *testing.T) *place {
+func (p *fixture) withClock(t *testing.T) *fixture {
 	t.Helper()
 	p.clock = true
 	p.exec(t, `CREATE SCHEMA IF NOT EXISTS @@;
@@ -53,19 +53,19 @@ CREATE FUNCTION @@.clock_timestamp() RETURNS timestamptz LANGUAGE sql VOLATILE A
 	return p
 }
 
-func (p *place) advance(t *testing.T, d time.Duration) {
+func (p *fixture) advance(t *testing.T, d time.Duration) {
 	t.Helper()
 	p.exec(t, "UPDATE @@.clock SET now = now + $1::interval", d)
 }
 
 // exec runs a statement. @@ stands for the schema.
-func (p *place) exec(t *testing.T, sql string, args ...any) {
+func (p *fixture) exec(t *testing.T, sql string, args ...any) {
 	t.Helper()
 	p.query(t, nil, sql, args...)
 }
 
 // query runs a statement that returns one value, if to isn't nil.
-func (p *place) query(t *testing.T, to any, sql string, args ...any) {
+func (p *fixture) query(t *testing.T, to any, sql string, args ...any) {
 	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,14 +90,14 @@ func (p *place) query(t *testing.T, to any, sql string, args ...any) {
 	}
 }
 
-func (p *place) count(t *testing.T, sql string, args ...any) (n int) {
+func (p *fixture) count(t *testing.T, sql string, args ...any) (n int) {
 	t.Helper()
 	p.query(t, &n, sql, args...)
 	return n
 }
 
 // await waits until a query that returns a number returns one over zero.
-func (p *place) await(t *testing.T, sql string) {
+func (p *fixture) await(t *testing.T, sql string) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); p.count(t, sql) == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -106,8 +106,8 @@ func (p *place) await(t *testing.T, sql string) {
 	}
 }
 
-// try opens a store on the schema.
-func (p *place) try(t *testing.T, o Options, parameters ...string) (*Store, error) {
+// tryOpen opens a store on the schema.
+func (p *fixture) tryOpen(t *testing.T, o Options, parameters ...string) (*Store, error) {
 	t.Helper()
 	o.Schema = p.schema
 	o.editSQL = func(sql string) string {
@@ -129,28 +129,28 @@ func (p *place) try(t *testing.T, o Options, parameters ...string) (*Store, erro
 	return s, err
 }
 
-func (p *place) open(t *testing.T, o Options, parameters ...string) *Store {
+func (p *fixture) open(t *testing.T, o Options, parameters ...string) *Store {
 	t.Helper()
-	s, err := p.try(t, o, parameters...)
+	s, err := p.tryOpen(t, o, parameters...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// each runs a test on each version, in a database of its own.
-func each(t *testing.T, f func(t *testing.T, major int, dsn string)) {
+// eachVersion runs a test on each version, in a database of its own.
+func eachVersion(t *testing.T, f func(t *testing.T, major int, dsn string)) {
 	t.Helper()
 	for _, major := range pgtest.Versions(t) {
 		t.Run(fmt.Sprint("PostgreSQL ", major), func(t *testing.T) {
 			t.Parallel()
-			f(t, major, pgtest.Shared(t, major).Database(t))
+			f(t, major, pgtest.SharedServer(t, major).Database(t))
 		})
 	}
 }
 
-// keyed returns a request under a new idempotency key.
-func keyed(s *Store) driver.NewOperation {
+// keyedOp returns a request under a new idempotency key.
+func keyedOp(s *Store) driver.NewOperation {
 	return driver.NewOperation{
 		StoreID:    s.identity.StoreID,
 		ID:         uuid.New(),
@@ -164,10 +164,10 @@ func keyed(s *Store) driver.NewOperation {
 	}
 }
 
-// issued issues a grant, and returns a request that uses it.
-func issued(t *testing.T, s *Store) driver.NewOperation {
+// grantedOp issues a grant, and returns a request that uses it.
+func grantedOp(t *testing.T, s *Store) driver.NewOperation {
 	t.Helper()
-	n := keyed(s)
+	n := keyedOp(s)
 	n.Terms, n.Use.Issuer = driver.TermsStored, s.identity.Realm
 	_, err := s.Issue(t.Context(), driver.Issuance{
 		StoreID: n.StoreID, ID: n.ID, Use: n.Use, By: "bob", For: n.Caller, Intent: n.Intent, Lifetime: time.Hour,
@@ -187,9 +187,9 @@ func mustAdmit(t *testing.T, s driver.Writer, n driver.NewOperation) driver.Oper
 	return o
 }
 
-// refuses checks that an admission writes nothing, with the class of its error, and that the error says all
+// wantRejected checks that an admission writes nothing, with the class of its error, and that the error says all
 // the words.
-func refuses(t *testing.T, s driver.Writer, n driver.NewOperation, class driver.Class, words ...string) {
+func wantRejected(t *testing.T, s driver.Writer, n driver.NewOperation, class driver.Class, words ...string) {
 	t.Helper()
 	_, ok, err := s.Admit(t.Context(), n)
 	if ok {
@@ -210,8 +210,8 @@ func wantError(t *testing.T, err error, class driver.Class, words ...string) {
 	}
 }
 
-// succeeded reports the success of an operation.
-func succeeded(o driver.Operation) driver.Report {
+// reportSuccess reports the success of an operation.
+func reportSuccess(o driver.Operation) driver.Report {
 	return driver.Report{
 		ID:         o.ID,
 		Fence:      o.Fence,
@@ -223,14 +223,14 @@ func succeeded(o driver.Operation) driver.Report {
 
 // loseNextCommit makes the next write take effect without a response.
 func loseNextCommit(n *pgtest.Network) {
-	n.Disturb(nil, func(response []byte) error {
+	n.SetHooks(nil, func(response []byte) error {
 		const idle = "Z\x00\x00\x00\x05I"
 		if !bytes.HasSuffix(response, []byte(idle)) {
 			return nil
 		}
 		for _, tag := range []string{"COMMIT", "INSERT 0 1", "UPDATE 1"} {
 			if bytes.Contains(response, []byte(tag)) {
-				n.Disturb(nil, nil)
+				n.SetHooks(nil, nil)
 				return pgtest.ErrCut
 			}
 		}
@@ -238,8 +238,8 @@ func loseNextCommit(n *pgtest.Network) {
 	})
 }
 
-// parsed returns what a connection string says.
-func parsed(t *testing.T, dsn string) *pgx.ConnConfig {
+// mustParseDSN returns what a connection string says.
+func mustParseDSN(t *testing.T, dsn string) *pgx.ConnConfig {
 	t.Helper()
 	config, err := pgx.ParseConfig(dsn)
 	if err != nil {

@@ -18,17 +18,17 @@ import (
 
 // twoHosts are two addresses of one server. No time limit of the store ends a wait for the first one.
 type twoHosts struct {
-	*place
+	*fixture
 	first, second pgtest.Network
 	vanished      atomic.Bool // the first one
 	options       Options
 }
 
 func newTwoHosts(t *testing.T, acceptsConnections bool) *twoHosts {
-	socket := parsed(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	socket := mustParseDSN(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	kind, path := pgconn.NetworkAddress(socket.Host, socket.Port)
 	h := &twoHosts{
-		place: &place{
+		fixture: &fixture{
 			schema: "pawl",
 			dsn: "postgres://postgres@/" + socket.Database +
 				"?host=/first,/second&connect_timeout=3600&pool_max_conns=1",
@@ -40,7 +40,7 @@ func newTwoHosts(t *testing.T, acceptsConnections bool) *twoHosts {
 		case strings.HasPrefix(address, "/second"):
 			return h.second.Dial(ctx, kind, path)
 		case h.vanished.Load() && acceptsConnections: // as a proxy before the host does
-			defer h.first.Silence()
+			defer h.first.DropTraffic()
 		case h.vanished.Load():
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -61,14 +61,14 @@ func TestUnresponsiveHostIsAbandonedForNewPrimary(t *testing.T) {
 			defer cancel()
 			admit := func(when string) {
 				for ok := false; !ok; time.Sleep(10 * time.Millisecond) {
-					if _, ok, _ = s.Admit(ctx, keyed(s)); ctx.Err() != nil {
+					if _, ok, _ = s.Admit(ctx, keyedOp(s)); ctx.Err() != nil {
 						t.Fatal("the store admits nothing", when)
 					}
 				}
 			}
 			admit("at first")
 			h.vanished.Store(true)
-			h.first.Silence()
+			h.first.DropTraffic()
 			admit("after the host vanished")
 			h.open(t, h.options)
 			h.vanished.Store(false)
@@ -92,18 +92,18 @@ func TestHostIsKept(t *testing.T) {
 			}
 		}
 		s := h.open(t, h.options)
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 		s.stopMonitor()
 		h.vanished.Store(true)
 		h.second.SetDown(alone)
-		h.first.Disturb(nil, func([]byte) error { // while the connection waits
+		h.first.SetHooks(nil, func([]byte) error { // while the connection waits
 			s.hostMonitor.checkHosts(t.Context())
 			s.hostMonitor.checkHosts(t.Context())
 			return nil
 		})
-		mustAdmit(t, s, keyed(s))
-		h.first.Disturb(nil, nil)
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
+		h.first.SetHooks(nil, nil)
+		mustAdmit(t, s, keyedOp(s))
 	}
 }
 
@@ -140,5 +140,5 @@ func TestPrimaryAppearsDuringOpen(t *testing.T) {
 		return dial(ctx, network, address)
 	}
 	s := h.open(t, h.options)
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-// says checks that one of the texts has a word.
-func says(t *testing.T, texts []string, word string) {
+// wantText checks that one of the texts has a word.
+func wantText(t *testing.T, texts []string, word string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(texts, "\n"), word) {
 		t.Errorf("%q doesn't say %q", texts, word)
@@ -26,41 +26,41 @@ func says(t *testing.T, texts []string, word string) {
 
 // TestDurableStorage: a server without fsync works only for an instance that has the declaration [A3].
 func TestDurableStorage(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), map[string]string{"fsync": "off", "full_page_writes": "off"})
+	server := pgtest.Start(t, pgtest.NewestVersion(t), map[string]string{"fsync": "off", "full_page_writes": "off"})
 	role := server.Role(t)
 	dsn := pgtest.With(server.Database(t, "OWNER", role), role)
-	for _, p := range []*place{newPlace(t, dsn), newPlace(t, server.Pooler(t, dsn))} {
+	for _, p := range []*fixture{newFixture(t, dsn), newFixture(t, server.Pooler(t, dsn))} {
 		s := p.open(t, Options{}, "pawl_durable_storage=true")
-		wantError(t, executeTx(t, s)(running("")), "")
+		wantError(t, executeTx(t, s)(execFunc("")), "")
 		everyCall(t, s)
 		facts, err := s.Check(t.Context())
 		wantError(t, err, "")
-		says(t, facts.Declared, "the storage keeps each commit, with fsync off")
+		wantText(t, facts.Declared, "the storage keeps each commit, with fsync off")
 		for _, parameters := range [][]string{nil, {"pawl_durable_storage=false"}} {
-			_, err = p.try(t, Options{}, parameters...)
+			_, err = p.tryOpen(t, Options{}, parameters...)
 			if wantError(t, err, driver.ErrMisconfigured, "fsync is off",
 				"pawl_durable_storage=true"); strings.Contains(fmt.Sprint(err), "ALTER SYSTEM") {
 				t.Errorf("the error suggests what hosted databases don't allow: %v", err)
 			}
 		}
-		_, err = p.try(t, Options{}, "pawl_durable_storage=neon")
+		_, err = p.tryOpen(t, Options{}, "pawl_durable_storage=neon")
 		wantError(t, err, driver.ErrMisconfigured, "use true or false")
 	}
 }
 
 // TestRowSecurity: the role has all rights, so the advice is about row security. The owner isn't affected.
 func TestRowSecurity(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	owner, app := server.Role(t), server.Role(t)
-	p := newPlace(t, pgtest.With(server.Database(t, "OWNER", owner), owner))
+	p := newFixture(t, pgtest.With(server.Database(t, "OWNER", owner), owner))
 	p.open(t, Options{})
 	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app)
-	instance := &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
+	instance := &fixture{dsn: pgtest.With(p.dsn, app), schema: p.schema}
 	running := instance.open(t, Options{})
 	for _, table := range []string{"meta", "operations", "grants", "entries"} {
 		p.exec(t, "ALTER TABLE @@."+table+" ENABLE ROW LEVEL SECURITY")
 		p.open(t, Options{})
-		_, opened := instance.try(t, Options{})
+		_, opened := instance.tryOpen(t, Options{})
 		_, purged := running.Purge(t.Context(), 1)
 		for _, err := range []error{opened, purged} {
 			if wantError(t, err, driver.ErrMisconfigured, table,
@@ -76,40 +76,40 @@ func TestRowSecurity(t *testing.T) {
 // TestChangedPassword: new connections use the current password, or the last one if it can't be read.
 func TestChangedPassword(t *testing.T) {
 	t.Setenv("PGPASSWORD", "")
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	role, file := server.Role(t, "SUPERUSER"), filepath.Join(t.TempDir(), "pgpass")
 	server.Exec(t, "COPY (VALUES ('local all postgres trust'), ('local all all scram-sha-256')) TO '"+
-		parsed(t, server.DSN(role, role)).Host+"/data/pg_hba.conf'")
+		mustParseDSN(t, server.DSN(role, role)).Host+"/data/pg_hba.conf'")
 	server.Restart(t)
 	save := func(password string) { wantError(t, os.WriteFile(file, []byte("*:*:*:*:"+password), 0o600), "") }
 	read := func(context.Context) (string, error) {
 		text, err := os.ReadFile(file)
 		return strings.TrimLeft(string(text), "*:"), err
 	}
-	p := newPlace(t, server.DSN(role, "postgres"))
-	_, err := p.try(t, Options{Password: read})
+	p := newFixture(t, server.DSN(role, "postgres"))
+	_, err := p.tryOpen(t, Options{Password: read})
 	wantError(t, err, driver.ErrMisconfigured, file)
 	for parameter, o := range map[string]Options{"password=ignored": {Password: read}, "passfile=" + file: {}} {
 		server.Exec(t, "ALTER ROLE "+role+" PASSWORD 'first'")
 		save("first")
 		s := p.open(t, o, parameter)
 		server.Exec(t, "ALTER ROLE "+role+" PASSWORD 'second'")
-		refuses(t, s, keyed(s), driver.ErrNotConfirmed, "the login was rejected")
+		wantRejected(t, s, keyedOp(s), driver.ErrNotConfirmed, "the login was rejected")
 		save("second")
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 		save("")
 		s.pool.Reset()
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 		wantError(t, os.Remove(file), "")
 		s.pool.Reset()
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 	}
 }
 
 // TestStrayCharacterInNameCreatesNoSecondStore: however people and editors save the name of a database or
 // schema, it never becomes a second store [A1].
 func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	server.Exec(t, "CREATE DATABASE shop")
 	dsn := func(database string) string { return server.DSN("postgres", url.PathEscape(database)) }
 	rename := func(from, to string) {
@@ -137,7 +137,7 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 		wantError(t, Migrate(t.Context(), dsn(saved), nil), "")
 		facts, err := Inspect(t.Context(), dsn(saved), nil)
 		wantError(t, err, "")
-		says(t, facts.Warnings, character)
+		wantText(t, facts.Warnings, character)
 		rename(saved, "shop")
 	}
 }

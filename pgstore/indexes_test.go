@@ -17,7 +17,7 @@ import (
 )
 
 // dropOptionalIndexes makes a store look as an older version left it.
-func (p *place) dropOptionalIndexes(t *testing.T) {
+func (p *fixture) dropOptionalIndexes(t *testing.T) {
 	for _, i := range optionalIndexes() {
 		p.exec(t, "DROP INDEX @@."+i.name)
 	}
@@ -30,13 +30,13 @@ func warnsOfIndexes(t *testing.T, s *Store) bool {
 }
 
 func TestResultsAreTheSameWithoutIndexes(t *testing.T) { // [Q13]
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		s := p.open(t, Options{})
-		earlier := keyed(s)
+		earlier := keyedOp(s)
 		earlier.Intent = driver.Intent{Kind: "refund", Details: `{"Order":"1"}`}
 		earlier.ID = rules.OperationID(s.identity.Secret, earlier.Use, earlier.Caller)
-		_, err := s.Report(t.Context(), succeeded(mustAdmit(t, s, earlier)))
+		_, err := s.Report(t.Context(), reportSuccess(mustAdmit(t, s, earlier)))
 		wantError(t, err, "")
 		desk := deskOn(t, s)
 		askAndAnswer(t, desk, "1", false)
@@ -85,7 +85,7 @@ func TestResultsAreTheSameWithoutIndexes(t *testing.T) { // [Q13]
 }
 
 func TestStoreWithoutRulesHasNoIndexOfOperations(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	wantError(t, Migrate(t.Context(), p.dsn, &Options{Schema: p.schema}), "")
 	if s := p.open(t, Options{}); s.hasIndex(operationsByAction) || warnsOfIndexes(t, s) {
 		t.Error("the store has the index, or warns about it")
@@ -94,7 +94,7 @@ func TestStoreWithoutRulesHasNoIndexOfOperations(t *testing.T) {
 
 // Two migrations run at once, after an interrupted one, while an instance keeps working.
 func TestMigrationBuildsIndexesConcurrently(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := p.open(t, Options{})
 		desk := deskOn(t, s)
 		p.dropOptionalIndexes(t)
@@ -132,13 +132,13 @@ func TestMigrationBuildsIndexesConcurrently(t *testing.T) {
 }
 
 func TestOnlyTheOwnerBuildsIndexes(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	p := newPlace(t, server.Database(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	p := newFixture(t, server.Database(t))
 	p.open(t, Options{})
 	role := server.Role(t)
 	p.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+role+
 		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO "+role)
-	app := &place{dsn: pgtest.With(p.dsn, role), schema: p.schema}
+	app := &fixture{dsn: pgtest.With(p.dsn, role), schema: p.schema}
 	s := app.open(t, Options{})
 	askAndAnswer(t, deskOn(t, s), "1", true)
 	var log bytes.Buffer
@@ -157,13 +157,13 @@ func TestOnlyTheOwnerBuildsIndexes(t *testing.T) {
 }
 
 func TestInvalidationDuringAnIndexBuildBlocksNoAdmission(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
 	build := p.hold(t, "LOCK TABLE @@.operations IN SHARE UPDATE EXCLUSIVE MODE") // as CREATE INDEX CONCURRENTLY does
 	invalidated := make(chan error)
 	go func() { invalidated <- errorOf(s.RaiseEpoch(t.Context())) }()
 	p.await(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'")
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	build.run(t, "ROLLBACK")
 	wantError(t, <-invalidated, "")
 }

@@ -16,7 +16,7 @@ import (
 func (s *Store) TakeNotices(
 	ctx context.Context, events []string, limit int, lease time.Duration,
 ) ([]driver.Notice, error) {
-	if err := s.requireCapability(ctx, capNotices); err != nil {
+	if err := s.requireCapability(ctx, capNotifications); err != nil {
 		return nil, err
 	}
 	for {
@@ -109,7 +109,7 @@ func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem strin
 	})
 	// TakeNotices has just checked the capability, so spend a round trip on that only after an error.
 	if driver.ClassOf(err) == driver.ErrMisconfigured {
-		return cmp.Or(s.requireCapability(ctx, capNotices), err)
+		return cmp.Or(s.requireCapability(ctx, capNotifications), err)
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func (s *Store) AnswerNotice(ctx context.Context, n driver.Notice, problem strin
 // Notices returns up to limit notifications that the receiver hasn't accepted, in the order in which they are
 // due. It implements [driver.Notifier].
 func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error) {
-	if err := s.requireCapability(ctx, capNotices); err != nil {
+	if err := s.requireCapability(ctx, capNotifications); err != nil {
 		return nil, err
 	}
 	lock, found, _ := s.lockNotices(nil, false, limit)
@@ -128,7 +128,7 @@ func (s *Store) Notices(ctx context.Context, limit int) ([]driver.Notice, error)
 // RetryNotices makes all notifications due now that were attempted but not accepted, and returns their number.
 // It implements [driver.Notifier].
 func (s *Store) RetryNotices(ctx context.Context) (int, error) {
-	if err := s.requireCapability(ctx, capNotices); err != nil {
+	if err := s.requireCapability(ctx, capNotifications); err != nil {
 		return 0, err
 	}
 	return s.countWrittenRows(ctx, "retry_notifications")
@@ -143,7 +143,7 @@ func (s *Store) ChangePace(ctx context.Context, receiver string, decide func(str
 	err := s.compareAndSwapPace(ctx, receiver, decide)
 	// Each sender calls this once a second, so check the capability only after an error.
 	if driver.ClassOf(err) == driver.ErrMisconfigured {
-		return cmp.Or(s.requireCapability(ctx, capNotices), err)
+		return cmp.Or(s.requireCapability(ctx, capNotifications), err)
 	}
 	return err
 }

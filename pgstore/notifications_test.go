@@ -15,7 +15,7 @@ import (
 // An admission that becomes visible after a newer one, within the bounds, still gets a notification. So does an
 // operation that settles long after it was found.
 func TestNotices_LateAdmission(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})
 	take := func(when string, want ...driver.Operation) {
 		t.Helper()
@@ -34,17 +34,17 @@ func TestNotices_LateAdmission(t *testing.T) {
 	}
 	settle := func(o driver.Operation) {
 		t.Helper()
-		if ok, err := s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+		if ok, err := s.Report(t.Context(), reportSuccess(o)); !ok || err != nil {
 			t.Fatalf("reported = %v, error = %v", ok, err)
 		}
 	}
 	take("at first")
-	slow := mustAdmit(t, s, keyed(s))
+	slow := mustAdmit(t, s, keyedOp(s))
 	var newer, late driver.Operation
 	err := s.InTx(t.Context(), func(_ context.Context, _ pgx.Tx, in driver.Writer) error {
-		late = mustAdmit(t, in, keyed(s))
+		late = mustAdmit(t, in, keyedOp(s))
 		p.advance(t, time.Second)
-		newer = mustAdmit(t, s, keyed(s))
+		newer = mustAdmit(t, s, keyedOp(s))
 		settle(newer)
 		p.advance(t, s.identity.Timings.AdmissionBound)
 		take("before the admission appears")

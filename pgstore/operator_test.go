@@ -25,20 +25,20 @@ import (
 // This file holds that Pawl never weakens what an operator has set.
 
 // setDefault changes a setting of the database, and ends its sessions.
-func (p *place) setDefault(t *testing.T, assignment string) {
+func (p *fixture) setDefault(t *testing.T, assignment string) {
 	t.Helper()
-	p.exec(t, "ALTER DATABASE "+parsed(t, p.dsn).Database+" SET "+assignment)
+	p.exec(t, "ALTER DATABASE "+mustParseDSN(t, p.dsn).Database+" SET "+assignment)
 	p.endSessions(t)
 }
 
-func (p *place) endSessions(t *testing.T) {
+func (p *fixture) endSessions(t *testing.T) {
 	t.Helper()
 	p.exec(t, "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity "+
 		"WHERE datname = current_database() AND pid <> pg_backend_pid()")
 }
 
 // perform runs a function along with an operation, and returns errNotAdmitted if that exists.
-func perform(ctx context.Context, s *Store, n driver.NewOperation, f function) error {
+func perform(ctx context.Context, s *Store, n driver.NewOperation, f txFunc) error {
 	_, ok, err := s.PerformTx(ctx, n, func(ctx context.Context, tx pgx.Tx, _ driver.Operation) ([]byte, error) {
 		return []byte{}, f(ctx, tx)
 	})
@@ -48,16 +48,16 @@ func perform(ctx context.Context, s *Store, n driver.NewOperation, f function) e
 	return err
 }
 
-// shows returns what an expression is in a function of PerformTx.
-func shows(ctx context.Context, t *testing.T, s *Store, expression string) (value string) {
+// evalInTx returns what an expression is in a function of PerformTx.
+func evalInTx(ctx context.Context, t *testing.T, s *Store, expression string) (value string) {
 	t.Helper()
-	wantError(t, perform(ctx, s, keyed(s), func(ctx context.Context, tx pgx.Tx) error {
+	wantError(t, perform(ctx, s, keyedOp(s), func(ctx context.Context, tx pgx.Tx) error {
 		return tx.QueryRow(ctx, "SELECT "+expression).Scan(&value)
 	}), "")
 	return value
 }
 
-func patient() Options {
+func longTimeout() Options {
 	return Options{Timings: timings.Timings{AdmissionBound: time.Minute}}
 }
 
@@ -78,7 +78,7 @@ func refundTwice(ctx context.Context, s *Store, requests [2]driver.NewOperation)
 				}
 				hasRead()
 				reading.Wait()
-				return running(fmt.Sprintf("INSERT INTO refunds VALUES (%d)", 100-refunded))(ctx, tx)
+				return execFunc(fmt.Sprintf("INSERT INTO refunds VALUES (%d)", 100-refunded))(ctx, tx)
 			})
 		})
 	}
@@ -97,16 +97,17 @@ func TestWriteSkew(t *testing.T) { // [A14]
 		"the control, with a lower one": {usual: "serializable", named: sql.LevelReadCommitted, want: 200},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+			directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 				p.exec(t, "CREATE TABLE refunds (cents int)")
 				p.setDefault(t, "default_transaction_isolation = '"+c.usual+"'")
-				s := via.open(t, patient(), "pool_max_conns=4")
+				s := via.open(t, longTimeout(), "pool_max_conns=4")
 				f, err := s.Check(t.Context())
 				if err != nil ||
 					!slices.Contains(f.Settings, "the isolation level of your functions in ExecuteTx = "+c.usual) {
 					t.Errorf("the check has %q, and the error %v", f.Settings, err)
 				}
-				ctx, requests := WithIsolation(t.Context(), c.named), [2]driver.NewOperation{issued(t, s), issued(t, s)}
+				ctx, requests := WithIsolation(t.Context(),
+					c.named), [2]driver.NewOperation{grantedOp(t, s), grantedOp(t, s)}
 				errs := refundTwice(ctx, s, requests)
 				if got := p.count(t, "SELECT sum(cents) FROM refunds"); got != c.want {
 					t.Fatalf("%d cents were refunded, want %d; the errors are %v", got, c.want, errs)
@@ -120,7 +121,7 @@ func TestWriteSkew(t *testing.T) { // [A14]
 					if server, ok := errors.AsType[*pgconn.PgError](err); !ok || server.Code != "40001" {
 						t.Errorf("the error has lost its cause: %v", err)
 					}
-					wantError(t, perform(ctx, s, requests[i], running("")), "") // its approval is still usable
+					wantError(t, perform(ctx, s, requests[i], execFunc("")), "") // its approval is still usable
 				}
 			})
 		})
@@ -128,15 +129,15 @@ func TestWriteSkew(t *testing.T) { // [A14]
 }
 
 func TestNewConnectionUsesCurrentDefaultIsolation(t *testing.T) { // [A14]
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, patient())
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		s := via.open(t, longTimeout())
 		p.setDefault(t, "default_transaction_isolation = 'repeatable read'")
-		if got := shows(t.Context(), t, s, "current_setting('transaction_isolation')"); got != "repeatable read" {
+		if got := evalInTx(t.Context(), t, s, "current_setting('transaction_isolation')"); got != "repeatable read" {
 			t.Errorf("the level is %s", got)
 		}
-		wantError(t, s.InTx(t.Context(), admitIn(keyed(s))), "")
+		wantError(t, s.InTx(t.Context(), admitIn(keyedOp(s))), "")
 		everyCall(t, s) // Pawl's own statements keep read committed
-		wantError(t, perform(WithIsolation(t.Context(), sql.LevelLinearizable), s, keyed(s), running("")),
+		wantError(t, perform(WithIsolation(t.Context(), sql.LevelLinearizable), s, keyedOp(s), execFunc("")),
 			driver.ErrInvalid)
 	})
 }
@@ -144,11 +145,11 @@ func TestNewConnectionUsesCurrentDefaultIsolation(t *testing.T) { // [A14]
 // TestSnapshotTransactionLosesToConcurrentAdmission: a transaction waits for the same operation of another
 // instance, which then commits.
 func TestSnapshotTransactionLosesToConcurrentAdmission(t *testing.T) { // [A2]
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
-	first, second := p.open(t, patient()), p.open(t, patient())
-	ctx, n, late := WithIsolation(t.Context(), sql.LevelSerializable), keyed(first), make(chan error, 1)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
+	first, second := p.open(t, longTimeout()), p.open(t, longTimeout())
+	ctx, n, late := WithIsolation(t.Context(), sql.LevelSerializable), keyedOp(first), make(chan error, 1)
 	wantError(t, perform(ctx, first, n, func(context.Context, pgx.Tx) error {
-		go func() { late <- perform(ctx, second, n, running("")) }()
+		go func() { late <- perform(ctx, second, n, execFunc("")) }()
 		p.await(t,
 			"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'")
 		return nil
@@ -163,19 +164,19 @@ func TestSnapshotAfterANewRule(t *testing.T) {
 	const waiting = "SELECT (count(*) = %d)::int FROM pg_stat_activity " +
 		"WHERE datname = current_database() AND wait_event = 'relation'"
 	admitted := func(t *testing.T, edit func(string) string) bool {
-		p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+		p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 		p.edit = edit
-		s, other := p.open(t, patient(), "pool_max_conns=4"), p.open(t, patient())
+		s, other := p.open(t, longTimeout(), "pool_max_conns=4"), p.open(t, longTimeout())
 		ctx := WithIsolation(t.Context(), sql.LevelRepeatableRead)
 		// A connection that must still prepare the admission waits for the lock before it begins.
-		wantError(t, perform(ctx, s, keyed(s), func(context.Context, pgx.Tx) error {
-			return perform(ctx, s, keyed(s), running(""))
+		wantError(t, perform(ctx, s, keyedOp(s), func(context.Context, pgx.Tx) error {
+			return perform(ctx, s, keyedOp(s), execFunc(""))
 		}), "")
 		guarded, late := make(chan error, 1), make(chan error, 1)
-		wantError(t, perform(t.Context(), s, keyed(s), func(context.Context, pgx.Tx) error { // it makes the rule wait
+		wantError(t, perform(t.Context(), s, keyedOp(s), func(context.Context, pgx.Tx) error { // it makes the rule wait
 			go func() { guarded <- other.Guard(t.Context(), []string{"credit.create"}) }()
 			p.await(t, fmt.Sprintf(waiting, 1))
-			go func() { late <- perform(ctx, s, keyed(s), running("")) }()
+			go func() { late <- perform(ctx, s, keyedOp(s), execFunc("")) }()
 			p.await(t, fmt.Sprintf(waiting, 2))
 			return nil
 		}), "")
@@ -194,17 +195,17 @@ func TestSnapshotAfterANewRule(t *testing.T) {
 }
 
 func TestRemoteApplyStays(t *testing.T) { // [A14]
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, patient(), "pool_max_conns=2")
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		s := via.open(t, longTimeout(), "pool_max_conns=2")
 		p.setDefault(t, "synchronous_commit = remote_apply")
 		p.exec(t, `CREATE FUNCTION applied() RETURNS trigger LANGUAGE plpgsql AS
 	$$BEGIN ASSERT current_setting('synchronous_commit') = 'remote_apply'; RETURN NEW; END$$;
 CREATE TRIGGER applied BEFORE INSERT OR UPDATE ON @@.operations FOR EACH ROW EXECUTE FUNCTION applied()`)
-		for _, s := range []*Store{s, via.open(t, patient())} {
+		for _, s := range []*Store{s, via.open(t, longTimeout())} {
 			for _, change := range []string{"", "SET LOCAL synchronous_commit = on", "SET synchronous_commit = off"} {
-				wantError(t, perform(t.Context(), s, keyed(s), running(change)), "")
-				wantError(t, s.InTx(t.Context(), admitIn(keyed(s))), "")
-				mustAdmit(t, s, keyed(s))
+				wantError(t, perform(t.Context(), s, keyedOp(s), execFunc(change)), "")
+				wantError(t, s.InTx(t.Context(), admitIn(keyedOp(s))), "")
+				mustAdmit(t, s, keyedOp(s))
 			}
 		}
 	})
@@ -213,24 +214,24 @@ CREATE TRIGGER applied BEFORE INSERT OR UPDATE ON @@.operations FOR EACH ROW EXE
 func TestOperatorsLimitsApplyToTheFunction(t *testing.T) { // [A14]
 	const limits = "concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'), " +
 		"current_setting('row_security'))"
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		p.setDefault(t, "lock_timeout = '20s'")
 		for set, want := range map[string]string{"'30s'": "30s 20s on", "'2min'": "54s 20s on", "0": "54s 20s on"} {
 			p.setDefault(t, "statement_timeout = "+set)
-			s := via.open(t, patient())
+			s := via.open(t, longTimeout())
 			for range 2 {
-				if got := shows(t.Context(), t, s, limits); got != want {
+				if got := evalInTx(t.Context(), t, s, limits); got != want {
 					t.Errorf("with %s, the function has %q, want %q", set, got, want)
 				}
-				mustAdmit(t, s, keyed(s))
+				mustAdmit(t, s, keyedOp(s))
 			}
 		}
-		if pgtest.Newest(t) < 17 {
+		if pgtest.NewestVersion(t) < 17 {
 			return
 		}
 		p.setDefault(t, "transaction_timeout = '30s'")
-		s := via.open(t, patient())
-		wantError(t, perform(t.Context(), s, keyed(s), func(ctx context.Context, _ pgx.Tx) error {
+		s := via.open(t, longTimeout())
+		wantError(t, perform(t.Context(), s, keyedOp(s), func(ctx context.Context, _ pgx.Tx) error {
 			if end, _ := ctx.Deadline(); time.Until(end) > 30*time.Second {
 				t.Errorf("the function may run for %v", time.Until(end))
 			}
@@ -243,7 +244,7 @@ func TestOperatorsLimitsApplyToTheFunction(t *testing.T) { // [A14]
 func writesNothing(t *testing.T, s *Store, usable driver.NewOperation) {
 	t.Helper()
 	ran := func(context.Context, pgx.Tx) error { return errors.New("the function ran") }
-	refuses(t, s, usable, driver.ErrNotConfirmed, "read-only")
+	wantRejected(t, s, usable, driver.ErrNotConfirmed, "read-only")
 	wantError(t, perform(t.Context(), s, usable, ran), driver.ErrNotConfirmed, "read-only")
 	err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error { return ran(ctx, tx) })
 	wantError(t, err, driver.ErrNotConfirmed, "read-only")
@@ -261,9 +262,9 @@ func writesNothing(t *testing.T, s *Store, usable driver.NewOperation) {
 }
 
 func TestReadOnlyDatabaseGetsNoWrites(t *testing.T) { // [A1, A14]
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
-		s := via.open(t, patient())
-		n := issued(t, s)
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
+		s := via.open(t, longTimeout())
+		n := grantedOp(t, s)
 		var log strings.Builder
 		gate, err := core.New(t.Context(), s, core.Config{
 			Passive: true,
@@ -283,7 +284,7 @@ func TestReadOnlyDatabaseGetsNoWrites(t *testing.T) { // [A1, A14]
 		if !strings.Contains(log.String(), "read-only") {
 			t.Errorf("the log doesn't say why: %s", &log)
 		}
-		_, err = via.try(t, patient())
+		_, err = via.tryOpen(t, longTimeout())
 		wantError(t, err, driver.ErrMisconfigured, "default_transaction_read_only")
 		p.setDefault(t, "default_transaction_read_only = off")
 		mustAdmit(t, s, n)
@@ -293,11 +294,11 @@ func TestReadOnlyDatabaseGetsNoWrites(t *testing.T) { // [A1, A14]
 // TestReadOnlyServerGetsNoWritesFromOpenSessions: a reload of the server's configuration also reaches the
 // sessions that are open.
 func TestReadOnlyServerGetsNoWritesFromOpenSessions(t *testing.T) { // [A1, A14]
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	p := newPlace(t, server.Database(t))
-	for _, via := range []*place{p, {dsn: server.Pooler(t, p.dsn), schema: p.schema}} {
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	p := newFixture(t, server.Database(t))
+	for _, via := range []*fixture{p, {dsn: server.Pooler(t, p.dsn), schema: p.schema}} {
 		for _, first := range []func(*Store, driver.NewOperation) error{
-			func(s *Store, n driver.NewOperation) error { return perform(t.Context(), s, n, running("")) },
+			func(s *Store, n driver.NewOperation) error { return perform(t.Context(), s, n, execFunc("")) },
 			func(s *Store, _ driver.NewOperation) error {
 				return s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error { return nil })
 			},
@@ -306,8 +307,8 @@ func TestReadOnlyServerGetsNoWritesFromOpenSessions(t *testing.T) { // [A1, A14]
 				return err
 			},
 		} {
-			s := via.open(t, patient())
-			n := issued(t, s)
+			s := via.open(t, longTimeout())
+			n := grantedOp(t, s)
 			server.Reload(t, readOnlySetting, "on")
 			wantError(t, first(s, n), driver.ErrNotConfirmed, "read-only")
 			writesNothing(t, s, n)
@@ -318,43 +319,44 @@ func TestReadOnlyServerGetsNoWritesFromOpenSessions(t *testing.T) { // [A1, A14]
 }
 
 func TestReadOnlyServerIsSkipped(t *testing.T) {
-	frozen := pgtest.Start(t, pgtest.Newest(t), map[string]string{readOnlySetting: "on"})
-	live := pgtest.Start(t, pgtest.Newest(t), nil)
-	hosts := parsed(t, frozen.DSN("postgres", "postgres")).Host + "," + parsed(t, live.DSN("postgres", "postgres")).Host
-	s := newPlace(t, "postgres://postgres@/postgres?host="+url.QueryEscape(hosts)).open(t, Options{})
-	mustAdmit(t, s, keyed(s))
+	frozen := pgtest.Start(t, pgtest.NewestVersion(t), map[string]string{readOnlySetting: "on"})
+	live := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	hosts := mustParseDSN(t, frozen.DSN("postgres", "postgres")).Host + "," + mustParseDSN(t,
+		live.DSN("postgres", "postgres")).Host
+	s := newFixture(t, "postgres://postgres@/postgres?host="+url.QueryEscape(hosts)).open(t, Options{})
+	mustAdmit(t, s, keyedOp(s))
 }
 
-// seen is a tracer that notes statements.
-type seen struct {
+// sqlTracer is a tracer that notes statements.
+type sqlTracer struct {
 	mu  sync.Mutex
 	sql []string
 }
 
-func (s *seen) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+func (s *sqlTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sql = append(s.sql, q.SQL)
 	return ctx
 }
 
-func (*seen) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (*sqlTracer) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 func TestCustomTracerRunsAlongsideTxGuard(t *testing.T) {
-	p, tracer := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)), &seen{}
+	p, tracer := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)), &sqlTracer{}
 	p.exec(t, "CREATE TABLE credits ()")
 	s := p.open(t, Options{Tracer: tracer})
 	const escape = "ROLLBACK; INSERT INTO credits DEFAULT VALUES"
-	wantError(t, perform(t.Context(), s, keyed(s), running(escape)), driver.ErrNotConfirmed)
+	wantError(t, perform(t.Context(), s, keyedOp(s), execFunc(escape)), driver.ErrNotConfirmed)
 	if n := p.count(t, "SELECT count(*) FROM credits"); n != 0 || !slices.Contains(tracer.sql, escape) {
 		t.Errorf("there are %d credits, and the tracer saw %q", n, tracer.sql)
 	}
 }
 
 func TestAfterConnect(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.exec(t, "CREATE SCHEMA shop; CREATE TYPE shop.price AS (cents int, currency text)")
-	o := patient()
+	o := longTimeout()
 	o.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, `SET search_path = shop; SET app.tenant = acme; SET TimeZone = 'Europe/Oslo';
 			SET synchronous_commit = off; SET default_transaction_isolation = serializable`)
@@ -379,17 +381,17 @@ func TestAfterConnect(t *testing.T) {
 		"RESET ALL",
 		"RESET app.tenant",
 	} {
-		wantError(t, perform(t.Context(), s, keyed(s), running(change)), "")
-		if got := shows(t.Context(), t, s, settings); got != "shop acme Europe/Oslo serializable" {
+		wantError(t, perform(t.Context(), s, keyedOp(s), execFunc(change)), "")
+		if got := evalInTx(t.Context(), t, s, settings); got != "shop acme Europe/Oslo serializable" {
 			t.Errorf("after %q, the next function has %q", change, got)
 		}
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 	}
 	var price struct {
 		Cents    int
 		Currency string
 	}
-	wantError(t, perform(t.Context(), s, keyed(s), func(ctx context.Context, tx pgx.Tx) error {
+	wantError(t, perform(t.Context(), s, keyedOp(s), func(ctx context.Context, tx pgx.Tx) error {
 		return tx.QueryRow(ctx, "SELECT (250, 'USD')::price").Scan(&price)
 	}), "")
 	if price.Cents != 250 {
@@ -397,7 +399,7 @@ func TestAfterConnect(t *testing.T) {
 	}
 
 	for sql, want := range map[string]string{"SELECT 1/0": "AfterConnect failed", "BEGIN": "left a transaction open"} {
-		_, err := p.try(t, Options{AfterConnect: func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := p.tryOpen(t, Options{AfterConnect: func(ctx context.Context, conn *pgx.Conn) error {
 			_, err := conn.Exec(ctx, sql)
 			return err
 		}})

@@ -46,8 +46,8 @@ func TestExtraBatchesAreSpacedOut(t *testing.T) {
 }
 
 // distantStore is a store whose requests take a millisecond longer.
-func distantStore(t *testing.T, network *pgtest.Network, p *place) *Store {
-	network.Disturb(func([]byte) error { time.Sleep(time.Millisecond); return nil }, nil)
+func distantStore(t *testing.T, network *pgtest.Network, p *fixture) *Store {
+	network.SetHooks(func([]byte) error { time.Sleep(time.Millisecond); return nil }, nil)
 	tm := timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 20 * time.Second}
 	s := p.open(t, Options{Timings: tm, dial: network.Dial}, "pool_max_conns=6")
 	if s.roundTrip < time.Millisecond {
@@ -57,18 +57,18 @@ func distantStore(t *testing.T, network *pgtest.Network, p *place) *Store {
 	return s
 }
 
-func startDistant(t *testing.T) *grouping {
-	g := &grouping{place: newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))}
-	g.s = distantStore(t, &g.network, g.place)
+func startDistant(t *testing.T) *batchFixture {
+	g := &batchFixture{fixture: newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))}
+	g.s = distantStore(t, &g.network, g.fixture)
 	return g
 }
 
 // holdRequests makes the server seem a second away. Each request then sends a value on held, and waits until
 // release is closed.
-func (g *grouping) holdRequests() (held, release chan struct{}) {
+func (g *batchFixture) holdRequests() (held, release chan struct{}) {
 	g.s.writes.latency = latencyStats{roundTrip: time.Second}
 	held, release = make(chan struct{}), make(chan struct{})
-	g.network.Disturb(func([]byte) error {
+	g.network.SetHooks(func([]byte) error {
 		held <- struct{}{}
 		<-release
 		return nil
@@ -80,22 +80,22 @@ func (g *grouping) holdRequests() (held, release chan struct{}) {
 // others wait [G2].
 func TestExtraGroupsUseAtMostHalfOfThePool(t *testing.T) {
 	g := startDistant(t)
-	owned := mustAdmit(t, g.s, keyed(g.s))
+	owned := mustAdmit(t, g.s, keyedOp(g.s))
 
 	held, release := g.holdRequests()
 	var all sync.WaitGroup
 	for range 3 {
-		all.Go(g.admits(t, keyed(g.s), true, ""))
+		all.Go(g.admitCall(t, keyedOp(g.s), true, ""))
 		<-held
 		g.s.writes.mu.Lock()
 		g.s.writes.latency.lastFormedAt = time.Time{} // the gap is over
 		g.s.writes.mu.Unlock()
 	}
 	for i := range 5 {
-		all.Go(g.admits(t, keyed(g.s), true, ""))
+		all.Go(g.admitCall(t, keyedOp(g.s), true, ""))
 		awaitQueue(&g.s.writes, i+1, true)
 	}
-	g.network.Disturb(nil, nil)
+	g.network.SetHooks(nil, nil)
 	wantError(t, g.s.Change(t.Context(), owned.ID, addTakeover), "")
 	close(release)
 	all.Wait()
@@ -110,12 +110,12 @@ func TestExtraGroupsUseAtMostHalfOfThePool(t *testing.T) {
 // TestExtraGroupAfterTheGap: a request that arrives within the gap is sent at its end, even if nothing else happens.
 func TestExtraGroupAfterTheGap(t *testing.T) {
 	g := startDistant(t)
-	mustAdmit(t, g.s, keyed(g.s))
+	mustAdmit(t, g.s, keyedOp(g.s))
 
 	held, release := g.holdRequests()
 	var all sync.WaitGroup
 	for range 3 {
-		all.Go(g.admits(t, keyed(g.s), true, ""))
+		all.Go(g.admitCall(t, keyedOp(g.s), true, ""))
 		<-held
 	}
 	g.s.writes.mu.Lock()
@@ -124,20 +124,20 @@ func TestExtraGroupAfterTheGap(t *testing.T) {
 		t.Errorf("%d extra groups are under way, want 2", extra)
 	}
 	g.s.writes.mu.Unlock()
-	g.network.Disturb(nil, nil)
+	g.network.SetHooks(nil, nil)
 	close(release)
 	all.Wait()
 }
 
 // Requests with the same ID race in concurrent batches. Exactly one is admitted [A2].
 func TestRaceInExtraGroups(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, _, via *fixture) {
 		var network pgtest.Network
 		s := distantStore(t, &network, via)
 		var all sync.WaitGroup
 		won := make([]atomic.Int32, 40)
 		for i := range won {
-			n := keyed(s)
+			n := keyedOp(s)
 			for range 4 {
 				all.Go(func() {
 					_, ok, err := s.Admit(t.Context(), n)

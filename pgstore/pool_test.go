@@ -50,19 +50,19 @@ func crowd(t *testing.T, s *Store, transactions int) (running int, end func()) {
 // TestTransactionsLeaveConnections: however many functions are running, the store's own writes get a connection.
 func TestTransactionsLeaveConnections(t *testing.T) {
 	t.Parallel()
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, _, via *fixture) {
 		for size, want := range map[string]int{"pool_max_conns=1": 1, "pool_max_conns=4": 3} {
 			s := via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, size)
 			running, end := crowd(t, s, 8)
 			if running != want {
 				t.Errorf("with %s, %d functions are running, want %d", size, running, want)
 			}
-			o, _, err := s.Admit(t.Context(), keyed(s))
+			o, _, err := s.Admit(t.Context(), keyedOp(s))
 			wantError(t, err, "")
 			wantError(t, s.Change(t.Context(), o.ID, addTakeover), "")
 			_, err = s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
 			wantError(t, err, "")
-			_, err = s.Report(t.Context(), succeeded(o))
+			_, err = s.Report(t.Context(), reportSuccess(o))
 			wantError(t, err, "")
 			end()
 		}
@@ -72,9 +72,9 @@ func TestTransactionsLeaveConnections(t *testing.T) {
 // TestOwnersWaitLonger: while no connection is free, an admission is refused, and the writes of owners wait on.
 func TestOwnersWaitLonger(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, "pool_max_conns=1")
-	o := mustAdmit(t, s, keyed(s))
+	o := mustAdmit(t, s, keyedOp(s))
 	conn, err := s.acquireInternal(t.Context(), false)
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 	for range 2 { // the first of a queue, and one behind it
 		owners.Go(func() { wantError(t, s.Change(t.Context(), o.ID, addTakeover), "") })
 		owners.Go(func() {
-			_, err := s.Report(t.Context(), succeeded(o))
+			_, err := s.Report(t.Context(), reportSuccess(o))
 			wantError(t, err, "")
 		})
 	}
@@ -91,7 +91,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 		_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
 		wantError(t, err, "")
 	})
-	n := keyed(s)
+	n := keyedOp(s)
 	for range 2 {
 		_, _, err = s.Admit(t.Context(), n)
 		wantReason(t, err, rules.ReasonOverloaded)
@@ -104,16 +104,16 @@ func TestOwnersWaitLonger(t *testing.T) {
 // TestOwnerOutlastsStatement: another transaction locks the row for longer than a statement may last.
 func TestOwnerOutlastsStatement(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{
 		Timings: timings.Timings{AdmissionBound: 2 * time.Second, ReplicationWaitBound: time.Minute},
 	})
-	o := mustAdmit(t, s, keyed(s))
+	o := mustAdmit(t, s, keyedOp(s))
 	rival := p.hold(t, "SELECT FROM @@.operations WHERE id = $1 FOR UPDATE", o.ID)
 	var owners sync.WaitGroup
 	owners.Go(func() { wantError(t, s.Change(t.Context(), o.ID, addTakeover), "") })
 	owners.Go(func() {
-		_, err := s.Report(t.Context(), succeeded(o))
+		_, err := s.Report(t.Context(), reportSuccess(o))
 		wantError(t, err, "")
 	})
 	rival.run(t, "SELECT pg_sleep(3)")
@@ -162,16 +162,16 @@ func TestOwnerGetsTheNextConnection(t *testing.T) { // [G2]
 // TestChangeOnNewConnection: after a change has locked its row, one round trip ends its transaction.
 func TestChangeOnNewConnection(t *testing.T) { // [G1]
 	t.Parallel()
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	for _, takeOver := range []bool{false, true} {
 		var network pgtest.Network
 		s := p.open(t, Options{dial: network.Dial}, "pool_max_conns=1")
-		n := keyed(s)
+		n := keyedOp(s)
 		n.Lease = time.Microsecond
 		o := mustAdmit(t, s, n)
 		requests := 0
 		decide := func(o driver.Operation, now time.Time) (driver.Change, error) {
-			network.Disturb(func([]byte) error { requests++; return nil }, nil)
+			network.SetHooks(func([]byte) error { requests++; return nil }, nil)
 			return rules.TakeOver(o, time.Hour, "recovery", now)
 		}
 		var err error
@@ -180,7 +180,7 @@ func TestChangeOnNewConnection(t *testing.T) { // [G1]
 		} else {
 			err = s.Change(t.Context(), o.ID, decide)
 		}
-		network.Disturb(nil, nil)
+		network.SetHooks(nil, nil)
 		wantError(t, err, "")
 		if requests != 1 {
 			t.Errorf("takeover %t: %d round trips after the lock, want 1", takeOver, requests)
@@ -190,16 +190,16 @@ func TestChangeOnNewConnection(t *testing.T) { // [G1]
 
 func TestCallsWaitIfServerAllowsFewerConnections(t *testing.T) {
 	t.Parallel()
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	role := server.Role(t)
-	p := newPlace(t, pgtest.With(server.Database(t, "OWNER", role), role))
+	p := newFixture(t, pgtest.With(server.Database(t, "OWNER", role), role))
 	s := p.open(t, Options{}, "pool_max_conns=8")
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	server.Exec(t, "ALTER ROLE "+role+" CONNECTION LIMIT 1")
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {
-			_, _, err := s.Admit(t.Context(), keyed(s))
+			_, _, err := s.Admit(t.Context(), keyedOp(s))
 			wantError(t, err, "")
 		})
 		callers.Go(func() {

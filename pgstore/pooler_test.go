@@ -15,16 +15,16 @@ import (
 // TestCase_CA15_Pooler uses a store through PgBouncer in transaction mode, while other clients change the
 // settings of the same sessions. Everything works, without any configuration [A11].
 func TestCase_CA15_Pooler(t *testing.T) {
-	each(t, func(t *testing.T, major int, dsn string) {
-		server := pgtest.Shared(t, major)
-		p := newPlace(t, dsn)
-		pooled := &place{dsn: server.Pooler(t, dsn, "default_pool_size = 3"), schema: p.schema}
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
+		server := pgtest.SharedServer(t, major)
+		p := newFixture(t, dsn)
+		pooled := &fixture{dsn: server.Pooler(t, dsn, "default_pool_size = 3"), schema: p.schema}
 		stores := make([]*Store, 8)
 		var opening sync.WaitGroup
 		for i := range stores { // at the same time, so that their transactions meet in each other's sessions
 			opening.Go(func() {
 				var err error
-				if stores[i], err = pooled.try(t, patient(),
+				if stores[i], err = pooled.tryOpen(t, longTimeout(),
 					"default_query_exec_mode="+[]string{"cache_statement", "simple_protocol"}[i%2]); err != nil {
 					t.Error(err)
 					return
@@ -41,9 +41,9 @@ func TestCase_CA15_Pooler(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var spoiling sync.WaitGroup
-		spoiling.Go(func() { spoil(ctx, t, pooled.dsn) })
+		spoiling.Go(func() { dirtySessions(ctx, t, pooled.dsn) })
 		for range 20 {
-			n := issued(t, stores[0])
+			n := grantedOp(t, stores[0])
 			var won atomic.Int32
 			var racers sync.WaitGroup
 			for i := range 12 {
@@ -61,7 +61,7 @@ func TestCase_CA15_Pooler(t *testing.T) {
 			if won.Load() != 1 {
 				t.Fatalf("%d racers were admitted, want 1", won.Load())
 			}
-			if err := stores[1].InTx(t.Context(), admitIn(keyed(stores[1]))); err != nil {
+			if err := stores[1].InTx(t.Context(), admitIn(keyedOp(stores[1]))); err != nil {
 				t.Error(err)
 			}
 		}
@@ -70,8 +70,8 @@ func TestCase_CA15_Pooler(t *testing.T) {
 	})
 }
 
-// spoil changes the settings of a pooler's sessions, as a careless client of the same pooler does.
-func spoil(ctx context.Context, t *testing.T, dsn string) {
+// dirtySessions changes the settings of a pooler's sessions, as a careless client of the same pooler does.
+func dirtySessions(ctx context.Context, t *testing.T, dsn string) {
 	conn, err := pgx.Connect(ctx, dsn)
 	if err != nil {
 		t.Error(err)
@@ -93,8 +93,8 @@ func spoil(ctx context.Context, t *testing.T, dsn string) {
 
 // TestCase_CA15_Refused: what a pooler doesn't let pass is refused at the start, with the reason.
 func TestCase_CA15_Refused(t *testing.T) {
-	major := pgtest.Newest(t)
-	server := pgtest.Shared(t, major)
+	major := pgtest.NewestVersion(t)
+	server := pgtest.SharedServer(t, major)
 	dsn := server.Database(t)
 	_, err := Open(t.Context(), server.Pooler(t, dsn, "pool_mode = statement"), nil)
 	wantError(t, err, driver.ErrMisconfigured, "use the pool mode transaction or session")
@@ -104,7 +104,7 @@ func TestCase_CA15_Refused(t *testing.T) {
 
 // TestPoolerRefusesLogin: PgBouncer has one code for all errors. Waiting doesn't help if it refuses the login.
 func TestPoolerRefusesLogin(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	dsn := pgtest.With(server.Database(t), server.Role(t, "PASSWORD 'right'"), "password=right")
 	for _, method := range []string{"scram-sha-256", "plain"} {
 		pooled := server.Pooler(t, dsn, "auth_type = "+method)

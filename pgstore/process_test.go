@@ -23,7 +23,7 @@ func TestCase_CA1_TwoProcesses(t *testing.T) {
 	const variable, grants = "PAWL_PGSTORE_RACE", 200
 	requests := func(s *Store) (all []driver.NewOperation) {
 		for i := range grants {
-			n := keyed(s)
+			n := keyedOp(s)
 			n.ID, n.Use, n.Terms = uuid.NewSHA1(uuid.Nil, fmt.Append(nil, i)), driver.Use{
 				Issuer: s.identity.Realm,
 				Name:   fmt.Sprint("ticket-", i),
@@ -42,7 +42,7 @@ func TestCase_CA1_TwoProcesses(t *testing.T) {
 		fmt.Printf("\nadmitted %d\n", raceFor(t, s, requests(s)))
 		return
 	}
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
 	for _, n := range requests(s) {
 		_, err := s.Issue(t.Context(), driver.Issuance{

@@ -26,7 +26,7 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			if err != nil {
 				return r, err
 			}
-			if limit > 0 && v.checkCapability(capAdminLog) == nil {
+			if limit > 0 && v.checkCapability(capAuditLog) == nil {
 				old := statement{
 					sql:  s.sql["purge_admin_log"],
 					args: []any{rules.AdminLogRetention(&s.identity.Timings), limit},

@@ -18,7 +18,7 @@ import (
 // delayed is a grant that was used once, and a second admission that is held after the check of its deadline
 // and before the check of its ID. A lock on the table would hold it before both.
 type delayed struct {
-	*place
+	*fixture
 	s *Store
 	n driver.NewOperation
 }
@@ -30,12 +30,12 @@ CREATE TRIGGER hold BEFORE INSERT ON @@.operations FOR EACH ROW EXECUTE FUNCTION
 
 func startDelayed(t *testing.T, dsn string, edit func(string) string) *delayed {
 	t.Helper()
-	d := &delayed{place: newPlace(t, dsn).withClock(t)}
+	d := &delayed{fixture: newFixture(t, dsn).withClock(t)}
 	d.edit = func(sql string) string { return edit(waitsForLocks(sql)) }
 	d.s = d.open(t, Options{Timings: timings.Timings{AdmissionBound: 1500 * time.Millisecond}}, "pool_max_conns=3")
 	d.exec(t, holdSQL)
-	d.n = issued(t, d.s)
-	if ok, err := d.s.Report(t.Context(), succeeded(mustAdmit(t, d.s, d.n))); !ok || err != nil {
+	d.n = grantedOp(t, d.s)
+	if ok, err := d.s.Report(t.Context(), reportSuccess(mustAdmit(t, d.s, d.n))); !ok || err != nil {
 		t.Fatalf("reported = %v, error = %v", ok, err)
 	}
 	return d
@@ -119,7 +119,7 @@ func unchecked(match string) func(string) string {
 // grant. With the time limit, the admission ended long before. Without it, neither the admission nor the purge
 // does anything. Only if both checks are removed, the grant is used again: so the test can fail [P1, P2].
 func TestCase_CC6_CF13_DelayedAdmission(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
 		d := startDelayed(t, dsn, strings.TrimSpace)
 		if admitted, r := d.purgeBeside(t, true); admitted || r.Operations != 1 {
 			t.Errorf("with the limit: admitted = %v, purged %+v; want one operation purged", admitted, r)
@@ -130,7 +130,7 @@ func TestCase_CC6_CF13_DelayedAdmission(t *testing.T) {
 
 		d = startDelayed(t, dsn, strings.TrimSpace)
 		d.unbound(t)
-		refuses(t, d.s, keyed(d.s), driver.ErrMisconfigured, "_timeout")
+		wantRejected(t, d.s, keyedOp(d.s), driver.ErrMisconfigured, "_timeout")
 
 		d = startDelayed(t, dsn, unchecked("INSERT"))
 		d.unbound(t)
@@ -152,7 +152,7 @@ func TestCase_CC6_CF13_DelayedAdmission(t *testing.T) {
 
 // TestCase_CC7_NoLimit: if a session lost its time limit, a purge on it deletes nothing and says why [P2].
 func TestCase_CC7_NoLimit(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
 		d := startDelayed(t, dsn, strings.TrimSpace)
 		d.advance(t, 400*24*time.Hour)
 		d.unbound(t)
@@ -171,7 +171,7 @@ func TestCase_CC7_NoLimit(t *testing.T) {
 // batches, also after one process was killed, and no admission fails [P4].
 func TestCase_CC8_PurgeUnderLoad(t *testing.T) {
 	const rows = 5000
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s, other := p.open(t, Options{}), p.open(t, Options{})
 	p.fill(t, rows, "now() - interval '200 days'")
 	p.exec(t, "UPDATE @@.operations SET status = 50, settled_at = created_at")
@@ -180,7 +180,7 @@ func TestCase_CC8_PurgeUnderLoad(t *testing.T) {
 	var fresh int
 	load.Go(func() {
 		for ; ctx.Err() == nil; fresh++ {
-			mustAdmit(t, s, keyed(s))
+			mustAdmit(t, s, keyedOp(s))
 		}
 	})
 	purged := 0
@@ -205,10 +205,10 @@ func TestCase_CC8_PurgeUnderLoad(t *testing.T) {
 // TestCase_CC11_RevocationWaits: a revocation without a known expiry that waited for ten seconds is kept from
 // its write [R3].
 func TestCase_CC11_RevocationWaits(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn).withClock(t)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn).withClock(t)
 		s := p.open(t, Options{})
-		n := keyed(s)
+		n := keyedOp(s)
 		p.hold(t, rowOf, n.ID).during(t, "ROLLBACK", func() {
 			ok, err := s.Revoke(t.Context(), driver.Revocation{
 				StoreID: n.StoreID,
@@ -229,10 +229,10 @@ func TestCase_CC11_RevocationWaits(t *testing.T) {
 
 // TestCase_CD16_TakeoverWaits: the lease of a takeover that waited for ten seconds begins after that [O4].
 func TestCase_CD16_TakeoverWaits(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn).withClock(t)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn).withClock(t)
 		s := p.open(t, Options{})
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 		p.advance(t, time.Hour)
 		p.hold(t, "LOCK TABLE @@.operations IN EXCLUSIVE MODE").during(t, "ROLLBACK", func() {
 			_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1},
@@ -252,11 +252,11 @@ func TestCase_CD16_TakeoverWaits(t *testing.T) {
 
 // An admission that read the old epoch and commits later is still marked [A12].
 func TestRaiseEpochWaits(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.edit = waitsForLocks
-	s := p.open(t, patient())
+	s := p.open(t, longTimeout())
 	p.exec(t, holdSQL)
-	n := issued(t, s)
+	n := grantedOp(t, s)
 	holder := p.hold(t, "SELECT pg_advisory_xact_lock(4711)")
 	var wg sync.WaitGroup
 	wg.Go(func() { mustAdmit(t, s, n) })
@@ -276,15 +276,15 @@ func TestRaiseEpochWaits(t *testing.T) {
 
 // Shorter timings could let a purge delete the row that blocks an in-flight admission [P5].
 func TestAdoptionWaitsForAdmissions(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}})
 	var adopting sync.WaitGroup
 	err := s.InTx(t.Context(), func(ctx context.Context, _ pgx.Tx, in driver.Writer) error {
-		if _, _, err := in.Admit(ctx, keyed(s)); err != nil {
+		if _, _, err := in.Admit(ctx, keyedOp(s)); err != nil {
 			return err
 		}
 		adopting.Go(func() {
-			if _, err := p.try(t, Options{
+			if _, err := p.tryOpen(t, Options{
 				Timings:      timings.Timings{AdmissionLeeway: timings.None},
 				AdoptTimings: true,
 			}); err != nil {

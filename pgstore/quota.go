@@ -17,13 +17,13 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(versions) == 1 && versions[0] >= countsVersion {
+	if len(versions) == 1 && versions[0] >= quotaVersion {
 		return nil
 	}
-	if err := s.requireCapability(ctx, capCounts); err != nil {
+	if err := s.requireCapability(ctx, capQuota); err != nil {
 		return err
 	}
-	if err := s.enableRule(ctx, countsVersion); err != nil {
+	if err := s.enableRule(ctx, quotaVersion); err != nil {
 		return err
 	}
 	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
@@ -59,7 +59,7 @@ func (s *Store) takeQuotaSlot(ctx context.Context, p driver.Place) (bool, error)
 		counting, taken := false, false
 		take := statement{
 			sql:     s.sql["take_quota_slot"],
-			args:    []any{p.Count[:], [16]byte(p.ID), p.Most, p.Period, rules.SlotReuseWindow, countsVersion},
+			args:    []any{p.Count[:], [16]byte(p.ID), p.Most, p.Period, rules.SlotReuseWindow, quotaVersion},
 			scanRow: scanColumns(func(c columns) { counting, taken = true, c.number() > 0 }),
 		}
 		err := sess.run(ctx, statement{sql: s.sql["lock_quota"], args: []any{p.Count[:]}}, take)
@@ -87,10 +87,10 @@ func (s *Store) explainQuotaError(ctx context.Context, failed error) error {
 			if err != nil || m == nil {
 				return nil, err
 			}
-			if m.version >= countsVersion {
+			if m.version >= quotaVersion {
 				return s.checkVersion(v, m.version), nil
 			}
-			return v.checkCapability(capCounts), nil
+			return v.checkCapability(capQuota), nil
 		})
 	if err != nil || reason == nil {
 		return failed

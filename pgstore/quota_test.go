@@ -10,13 +10,13 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
-func placeFor(s *Store, id byte, most int) driver.Place {
+func slotFor(s *Store, id byte, most int) driver.Place {
 	return driver.Place{StoreID: s.identity.StoreID, ID: driver.OperationID{id}, Most: most, Period: 24 * time.Hour}
 }
 
-func wantPlace(t *testing.T, s *Store, id byte, want bool) {
+func wantSlot(t *testing.T, s *Store, id byte, want bool) {
 	t.Helper()
-	taken, err := s.TakePlace(t.Context(), placeFor(s, id, 1))
+	taken, err := s.TakePlace(t.Context(), slotFor(s, id, 1))
 	if taken != want || err != nil {
 		t.Errorf("the request %d: taken = %v, error = %v; want %v", id, taken, err, want)
 	}
@@ -25,9 +25,9 @@ func wantPlace(t *testing.T, s *Store, id byte, want bool) {
 // TestQuotaTableIsAddedLiveAndNeverRecreated: an instance that started before the migration needs no restart.
 // Once the rule is on, nothing replaces a lost table.
 func TestQuotaTableIsAddedLiveAndNeverRecreated(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	ctx, p, app := t.Context(), newPlace(t, server.Database(t)), server.Role(t)
-	options, instance := &Options{Schema: p.schema}, &place{dsn: pgtest.With(p.dsn, app), schema: p.schema}
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	ctx, p, app := t.Context(), newFixture(t, server.Database(t)), server.Role(t)
+	options, instance := &Options{Schema: p.schema}, &fixture{dsn: pgtest.With(p.dsn, app), schema: p.schema}
 	grant := "GRANT USAGE ON SCHEMA @@ TO " + app +
 		"; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @@ TO " + app
 	p.open(t, Options{})
@@ -36,13 +36,13 @@ func TestQuotaTableIsAddedLiveAndNeverRecreated(t *testing.T) {
 	wantOff := func(advice string) {
 		t.Helper()
 		wantError(t, s.RequireCounting(ctx), driver.ErrMisconfigured, "counts are off", advice)
-		wantError(t, errorOf(s.TakePlace(ctx, placeFor(s, 1, 1))), driver.ErrMisconfigured, "counts are off", advice)
+		wantError(t, errorOf(s.TakePlace(ctx, slotFor(s, 1, 1))), driver.ErrMisconfigured, "counts are off", advice)
 		facts, err := s.Check(ctx)
 		if err != nil || facts.Problems != nil {
 			t.Errorf("the problems are %q, error = %v", facts.Problems, err)
 		}
-		says(t, facts.Warnings, advice)
-		mustAdmit(t, s, keyed(s))
+		wantText(t, facts.Warnings, advice)
+		mustAdmit(t, s, keyedOp(s))
 	}
 	wantOff("run pawl migrate")
 	wantError(t, Migrate(ctx, p.dsn, options), "")
@@ -50,30 +50,30 @@ func TestQuotaTableIsAddedLiveAndNeverRecreated(t *testing.T) {
 	p.exec(t, grant)
 
 	wantError(t, s.RequireCounting(ctx), "")
-	wantPlace(t, other, 1, true)
-	wantPlace(t, s, 2, false)
+	wantSlot(t, other, 1, true)
+	wantSlot(t, s, 2, false)
 	everyCall(t, other)
 
 	p.exec(t, "DROP TABLE @@.places")
 	for _, err := range []error{
-		errorOf(s.TakePlace(ctx, placeFor(s, 2, 1))),
+		errorOf(s.TakePlace(ctx, slotFor(s, 2, 1))),
 		Migrate(ctx, p.dsn, options),
-		errorOf(p.try(t, Options{})),
+		errorOf(p.tryOpen(t, Options{})),
 	} {
 		wantError(t, err, driver.ErrMisconfigured, "the rule for counts is enabled", "restore a backup")
 	}
 	p.exec(t, Migration(p.schema))
 	facts, err := s.Check(ctx)
 	wantError(t, err, "")
-	says(t, facts.Problems, "the rule for counts is enabled")
+	wantText(t, facts.Problems, "the rule for counts is enabled")
 }
 
 func TestExpiredQuotaSlotsAreDeleted(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).withClock(t)
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t)
 	s := p.open(t, Options{})
 	wantError(t, s.RequireCounting(t.Context()), "")
 	for id := range byte(3) {
-		wantPlace(t, s, id, true)
+		wantSlot(t, s, id, true)
 		p.advance(t, 24*time.Hour)
 	}
 	if n := p.count(t, "SELECT count(*) FROM @@.places"); n != 1 {
@@ -83,10 +83,10 @@ func TestExpiredQuotaSlotsAreDeleted(t *testing.T) {
 
 // TestInstancesShareOneQuota takes places on the server's own clock, directly and through PgBouncer.
 func TestInstancesShareOneQuota(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, _, via *fixture) {
 		stores := make([]*Store, 5)
 		for i := range stores {
-			stores[i] = via.open(t, patient())
+			stores[i] = via.open(t, longTimeout())
 		}
 		wantError(t, stores[0].RequireCounting(t.Context()), "")
 		var places atomic.Int32
@@ -94,7 +94,7 @@ func TestInstancesShareOneQuota(t *testing.T) {
 		for id := range byte(50) {
 			callers.Go(func() {
 				s := stores[int(id)%len(stores)]
-				taken, err := s.TakePlace(t.Context(), placeFor(s, id, 10))
+				taken, err := s.TakePlace(t.Context(), slotFor(s, id, 10))
 				wantError(t, err, "")
 				if taken {
 					places.Add(1)

@@ -15,22 +15,22 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// replicated is a primary with one standby that each commit waits for.
-type replicated struct {
-	*place
+// replicaPair is a primary with one standby that each commit waits for.
+type replicaPair struct {
+	*fixture
 	primary, standby *pgtest.Server
 }
 
-func startReplicated(t *testing.T, major int) *replicated {
+func startReplicaPair(t *testing.T, major int) *replicaPair {
 	t.Helper()
-	r := &replicated{primary: pgtest.Start(t, major, nil)}
+	r := &replicaPair{primary: pgtest.Start(t, major, nil)}
 	r.standby = r.primary.Standby(t)
-	r.place = newPlace(t, r.primary.DSN("postgres", "postgres")+"&synchronous_commit=local")
+	r.fixture = newFixture(t, r.primary.DSN("postgres", "postgres")+"&synchronous_commit=local")
 	return r
 }
 
 // hung returns when so many commits wait for the standby.
-func (r *replicated) hung(t *testing.T, commits int) {
+func (r *replicaPair) hung(t *testing.T, commits int) {
 	t.Helper()
 	r.primary.Await(t, fmt.Sprintf("SELECT count(*) = %d FROM pg_stat_activity WHERE wait_event = 'SyncRep'", commits))
 }
@@ -42,16 +42,16 @@ func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 	for _, major := range []int{versions[0], versions[len(versions)-1]} {
 		t.Run(fmt.Sprint("PostgreSQL ", major), func(t *testing.T) {
 			t.Parallel()
-			r := startReplicated(t, major)
+			r := startReplicaPair(t, major)
 			r.primary.Exec(t, "ALTER ROLE postgres SET client_min_messages = error")
 			s := r.open(t, Options{Replicated: true})
-			reported, changed, grant := mustAdmit(t, s, keyed(s)), mustAdmit(t, s, keyed(s)), issued(t, s)
-			n, another := keyed(s), keyed(s)
+			reported, changed, grant := mustAdmit(t, s, keyedOp(s)), mustAdmit(t, s, keyedOp(s)), grantedOp(t, s)
+			n, another := keyedOp(s), keyedOp(s)
 			r.standby.Stop(t)
 			var wg sync.WaitGroup
-			wg.Go(func() { refuses(t, s, n, driver.ErrNotConfirmed, "wait for a standby was canceled") })
+			wg.Go(func() { wantRejected(t, s, n, driver.ErrNotConfirmed, "wait for a standby was canceled") })
 			wg.Go(func() {
-				ok, err := s.Report(t.Context(), succeeded(reported))
+				ok, err := s.Report(t.Context(), reportSuccess(reported))
 				wantError(t, err, driver.ErrUnavailable, "wait for a standby was canceled")
 				if ok {
 					t.Error("the success counts as reported")
@@ -71,7 +71,7 @@ func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 				})
 				wantError(t, err, driver.ErrNotConfirmed, "wait for a standby was canceled")
 			})
-			wg.Go(func() { refuses(t, s, another, driver.ErrNotConfirmed, "wait for a standby was canceled") })
+			wg.Go(func() { wantRejected(t, s, another, driver.ErrNotConfirmed, "wait for a standby was canceled") })
 			awaitQueue(&s.writes, 2, true)
 			for _, commits := range []int{3, 1} { // the last one is that of the two requests that waited
 				r.hung(t, commits)
@@ -80,9 +80,9 @@ func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 			wg.Wait()
 			r.standby.Restart(t)
 			r.primary.AwaitStandby(t)
-			refuses(t, s, n, "") // it took effect
-			refuses(t, s, another, "")
-			refuses(t, s, grant, "")
+			wantRejected(t, s, n, "") // it took effect
+			wantRejected(t, s, another, "")
+			wantRejected(t, s, grant, "")
 		})
 	}
 }
@@ -90,10 +90,10 @@ func TestCanceledStandbyWaitConfirmsNothing(t *testing.T) {
 // TestCallerLeavesTheWait: a caller that stops waiting cancels nothing. The commit arrives at the standby,
 // and is still there after its promotion [A3].
 func TestCallerLeavesTheWait(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	s := r.open(t, Options{Replicated: true})
 	r.standby.Stop(t)
-	n := keyed(s)
+	n := keyedOp(s)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() {
@@ -110,28 +110,28 @@ func TestCallerLeavesTheWait(t *testing.T) {
 	r.standby.Restart(t)
 	r.hung(t, 0)
 	r.primary.AwaitStandby(t)
-	refuses(t, s, n, "")
+	wantRejected(t, s, n, "")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	r.primary.Stop(t)
 	r.standby.Promote(t)
-	promoted := &place{dsn: r.standby.DSN("postgres", "postgres"), schema: r.schema}
-	_, err := promoted.try(t, Options{})
+	promoted := &fixture{dsn: r.standby.DSN("postgres", "postgres"), schema: r.schema}
+	_, err := promoted.tryOpen(t, Options{})
 	wantError(t, err, driver.ErrMisconfigured, "synchronous_standby_names is empty") // as the store still promises
-	refuses(t, promoted.open(t, Options{AdoptReplicated: true}), n, "")
+	wantRejected(t, promoted.open(t, Options{AdoptReplicated: true}), n, "")
 	r.primary.Restart(t)
 }
 
 // TestReplicatedStoreRequiresSynchronousCommits: a store that promises to survive a failover confirms nothing
 // if commits wait for no standby, and instances can't disagree about the promise [A3, A11].
 func TestReplicatedStoreRequiresSynchronousCommits(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	s := r.open(t, Options{Replicated: true})
 	if other := r.open(t, Options{}); !other.replicated {
 		t.Error("an instance without Replicated doesn't use the store's value")
 	}
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	if s = r.open(t, Options{Timings: timings.Timings{IssueSkew: time.Minute}, AdoptTimings: true}); !s.replicated {
 		t.Error("AdoptTimings changed Replicated")
 	}
@@ -142,55 +142,56 @@ func TestReplicatedStoreRequiresSynchronousCommits(t *testing.T) {
 	wantError(t, err, driver.ErrMisconfigured, "synchronous_standby_names")
 	err = nil
 	for tries := 0; err == nil && tries < 1000; tries++ { // a session reads a new setting between two statements
-		_, _, err = s.Admit(t.Context(), keyed(s))
+		_, _, err = s.Admit(t.Context(), keyedOp(s))
 	}
 	wantError(t, err, driver.ErrMisconfigured, "synchronous_standby_names")
-	_, err = r.try(t, Options{})
+	_, err = r.tryOpen(t, Options{})
 	wantError(t, err, driver.ErrMisconfigured, "synchronous_standby_names")
-	plain := newPlace(t, r.dsn)
+	plain := newFixture(t, r.dsn)
 	plain.open(t, Options{})
-	_, err = plain.try(t, Options{Replicated: true})
+	_, err = plain.tryOpen(t, Options{Replicated: true})
 	wantError(t, err, driver.ErrMisconfigured, "Replicated is true here and false in the store")
 }
 
 // TestCase_CA16_Standby: a connection string that leads to a standby is refused, and one that names all
 // servers finds the primary [A1].
 func TestCase_CA16_Standby(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	r.open(t, Options{})
-	standby := &place{dsn: r.standby.DSN("postgres", "postgres"), schema: r.schema}
-	_, err := standby.try(t, Options{})
+	standby := &fixture{dsn: r.standby.DSN("postgres", "postgres"), schema: r.schema}
+	_, err := standby.tryOpen(t, Options{})
 	wantError(t, err, driver.ErrMisconfigured, "leads to a standby")
 	_, err = Inspect(t.Context(), standby.dsn, nil)
 	wantError(t, err, driver.ErrMisconfigured, "leads to a standby")
-	both := fmt.Sprintf("user=postgres dbname=postgres host=%s,%s", parsed(t, standby.dsn).Host, parsed(t, r.dsn).Host)
+	both := fmt.Sprintf("user=postgres dbname=postgres host=%s,%s", mustParseDSN(t, standby.dsn).Host,
+		mustParseDSN(t, r.dsn).Host)
 	s, err := Open(t.Context(), both, &Options{Schema: r.schema})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 }
 
 // TestCase_CA7_Unreachable: a store doesn't open without a server. If the server stops and returns, so does
 // the store [A6].
 func TestCase_CA7_Unreachable(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	p := newPlace(t, server.DSN("postgres", "postgres"))
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	p := newFixture(t, server.DSN("postgres", "postgres"))
 	server.Stop(t)
-	_, err := p.try(t, Options{})
+	_, err := p.tryOpen(t, Options{})
 	wantError(t, err, driver.ErrUnavailable, "check that the server is running")
 	server.Restart(t)
 	s := p.open(t, Options{})
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	server.Stop(t)
-	refuses(t, s, keyed(s), driver.ErrNotConfirmed, "retry it")
+	wantRejected(t, s, keyedOp(s), driver.ErrNotConfirmed, "retry it")
 	server.Restart(t)
-	admitted(t, s, keyed(s))
+	retryAdmit(t, s, keyedOp(s))
 }
 
-// admitted retries a request until the store confirms or rejects it.
-func admitted(t *testing.T, s *Store, n driver.NewOperation) bool {
+// retryAdmit retries a request until the store confirms or rejects it.
+func retryAdmit(t *testing.T, s *Store, n driver.NewOperation) bool {
 	t.Helper()
 	for {
 		_, ok, err := s.Admit(t.Context(), n)
@@ -206,8 +207,8 @@ func admitted(t *testing.T, s *Store, n driver.NewOperation) bool {
 // TestKilledServer kills the server under load again and again. What was acknowledged is never lost, and no
 // request is admitted twice [A2, A3].
 func TestKilledServer(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	s := newPlace(t, server.DSN("postgres", "postgres")).open(t, Options{})
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	s := newFixture(t, server.DSN("postgres", "postgres")).open(t, Options{})
 	var mu sync.Mutex
 	confirmed, open := []driver.NewOperation{}, []driver.NewOperation{}
 	for range 3 {
@@ -217,7 +218,7 @@ func TestKilledServer(t *testing.T) {
 		for range 8 {
 			load.Go(func() {
 				for ctx.Err() == nil {
-					n := keyed(s)
+					n := keyedOp(s)
 					_, ok, err := s.Admit(t.Context(), n)
 					mu.Lock()
 					if ok {
@@ -242,12 +243,12 @@ func TestKilledServer(t *testing.T) {
 		server.Restart(t)
 	}
 	for _, n := range confirmed {
-		if admitted(t, s, n) {
+		if retryAdmit(t, s, n) {
 			t.Fatal("a confirmed admission is lost")
 		}
 	}
 	for _, n := range open {
-		if admitted(t, s, n); admitted(t, s, n) {
+		if retryAdmit(t, s, n); retryAdmit(t, s, n) {
 			t.Fatal("a request was admitted twice")
 		}
 	}

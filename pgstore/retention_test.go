@@ -11,7 +11,7 @@ import (
 // TestSweepResumesFromItsCursor: the search for a kind's keys reads old operations once, in parts, and not
 // again after a restart [P4].
 func TestSweepResumesFromItsCursor(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
 	p.fill(t, 120, "now() - interval '2 days'")
 	if err := s.RetainKeys(t.Context(), "credit.create", 24*time.Hour); err != nil {
@@ -26,7 +26,7 @@ func TestSweepResumesFromItsCursor(t *testing.T) {
 
 // An older version deletes an operation, but leaves its expiry row behind.
 func TestExpiryRowsOfDeletedOperationsAreRemoved(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
 	p.exec(t, "INSERT INTO @@.expiring VALUES (gen_random_uuid(), now() - interval '1 day')")
 	if r, err := s.Purge(t.Context(), 10); err != nil || r != (driver.PurgeReport{}) {

@@ -16,26 +16,26 @@ import (
 
 // serverInfo is a snapshot of the server's configuration, and of the store's tables as the role sees them.
 type serverInfo struct {
-	version         int // such as 180004
-	versionText     string
-	pid             uint32
-	standby         bool
-	encoding        string
-	fsync           string
-	fullPages       string
-	userValues      []string // values of userSettingNames before Pawl changed them
-	isolation       string   // default_transaction_isolation before Pawl changed it
-	canReadCatalogs bool     // whether the role may run "session_setting_names"
-	canCreate       bool     // whether the role may create the store's tables
-	tables          []string // the store's tables that exist
-	indexes         []string // the valid indexes of those tables
-	unlogged        []string // tables that aren't written to the WAL
-	keyless         []string // base tables without a primary key
-	forbidden       []string // base tables that the role may not read or write
-	rowSecured      []string // base tables whose row-level security applies to the role
-	database        string
-	skipsFsyncCheck bool // whether the operator declared durableStorageParam
-	pooled          bool // whether a connection pooler is in between
+	version               int // such as 180004
+	versionText           string
+	pid                   uint32
+	standby               bool
+	encoding              string
+	fsync                 string
+	fullPages             string
+	userValues            []string // values of userSettingNames before Pawl changed them
+	isolation             string   // default_transaction_isolation before Pawl changed it
+	canReadCatalogs       bool     // whether the role may run "session_setting_names"
+	canCreate             bool     // whether the role may create the store's tables
+	tables                []string // the store's tables that exist
+	indexes               []string // the valid indexes of those tables
+	unlogged              []string // tables that aren't written to the WAL
+	keyless               []string // base tables without a primary key
+	forbidden             []string // base tables that the role may not read or write
+	rowSecured            []string // base tables whose row-level security applies to the role
+	database              string
+	skipsDurabilityChecks bool // whether the operator declared durableStorageParam
+	pooled                bool // whether a connection pooler is in between
 
 	disabled map[string]string // maps each disabled capability to the reason
 }
@@ -52,7 +52,7 @@ func (s *Store) readServerInfo(ctx context.Context, sess session) (v serverInfo,
 		},
 	})
 	// A pooler reports a process ID of its own when a client connects, which differs from the backend's.
-	v.pooled, v.skipsFsyncCheck = v.pid != sess.conn.PgConn().PID(), s.skipsFsyncCheck
+	v.pooled, v.skipsDurabilityChecks = v.pid != sess.conn.PgConn().PID(), s.skipsDurabilityChecks
 	v.findDisabled(s.capabilities)
 	if err == nil {
 		s.indexes.Store(new(v.indexes))
@@ -81,8 +81,8 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 	const notDurable = "%s is off, so a crash can lose used grants; turn it on in the server's settings, " +
 		"or if the storage keeps each commit without it, as Neon's does, add " + durableStorageParam +
 		"=true to the connection string"
-	problem(v.fsync != "on" && !v.skipsFsyncCheck, notDurable, "fsync")
-	problem(v.fullPages != "on" && !v.skipsFsyncCheck, notDurable, "full_page_writes")
+	problem(v.fsync != "on" && !v.skipsDurabilityChecks, notDurable, "fsync")
+	problem(v.fullPages != "on" && !v.skipsDurabilityChecks, notDurable, "full_page_writes")
 	// If the database's name has a stray character, the real store is probably in the database without it [A1].
 	stray := spelling.StrayChar(v.database)
 	problem(len(v.tables) == 0 && stray != "",
@@ -126,7 +126,7 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 		fmt.Sprintf("ClockStepBound = %v: the largest step of the server's clock, also at a failover",
 			t.ClockStepBound),
 	}
-	if v.skipsFsyncCheck {
+	if v.skipsDurabilityChecks {
 		f.Declared = append(f.Declared,
 			fmt.Sprintf("%s = true: the storage keeps each commit, with fsync %s and full_page_writes %s",
 				durableStorageParam, v.fsync, v.fullPages))

@@ -130,7 +130,7 @@ func (s *Store) setStatement(list []setting, local bool) statement {
 // strings.
 func (s *Store) initSettings(ctx context.Context, sess session) error {
 	s.settings = pawlSettings(s.server.version, s.identity.Timings.AdmissionBound)
-	if s.skipsFsyncCheck {
+	if s.skipsDurabilityChecks {
 		s.settings = slices.DeleteFunc(s.settings, func(p setting) bool {
 			return p.name == "fsync" || p.name == "full_page_writes"
 		})

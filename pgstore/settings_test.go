@@ -64,16 +64,16 @@ SELECT name, unnest(CASE vartype
 // TestCase_CA22_EachSetting opens a store with each setting at an unusual value, from the connection string
 // and from the role. Either the full guarantee holds, or Open refuses and names the setting [A11].
 func TestCase_CA22_EachSetting(t *testing.T) {
-	each(t, func(t *testing.T, major int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
+		p := newFixture(t, dsn)
 		usual := p.open(t, Options{})
-		server := pgtest.Shared(t, major)
+		server := pgtest.SharedServer(t, major)
 		role := server.Role(t, "SUPERUSER")
 		refused := map[string]bool{}
 		for i, s := range unusual(t, dsn) {
 			name, value := s[0], s[1]
 			known := slices.ContainsFunc(pawlSettings(major*10000, 0), func(n setting) bool { return n.name == name })
-			if !known && major != pgtest.Newest(t) {
+			if !known && major != pgtest.NewestVersion(t) {
 				continue // there are hundreds, and the versions hardly differ
 			}
 			what := name + " = " + value
@@ -105,7 +105,7 @@ func TestCase_CA22_EachSetting(t *testing.T) {
 }
 
 // works opens a store and uses it beside another one, or checks that Open names the setting.
-func (p *place) works(t *testing.T, what, name string, usual *Store, refused map[string]bool, dsn string) {
+func (p *fixture) works(t *testing.T, what, name string, usual *Store, refused map[string]bool, dsn string) {
 	t.Helper()
 	s, err := Open(t.Context(), dsn, &Options{Schema: p.schema})
 	if err != nil {
@@ -120,12 +120,12 @@ func (p *place) works(t *testing.T, what, name string, usual *Store, refused map
 		return
 	}
 	defer s.Close()
-	n := issued(t, usual)
+	n := grantedOp(t, usual)
 	n.Use.Name, n.Caller.Principal = "é", "Ωmega" // other bytes than those of the grant
 	if _, ok, err := s.Admit(t.Context(), n); ok || err != nil {
 		t.Errorf("%s: another grant was admitted = %v, error = %v", what, ok, err)
 	}
-	n = keyed(s)
+	n = keyedOp(s)
 	n.Caller.Principal, n.Caller.Scopes, n.Intent.Details = "Añá 日本 🎫", []string{"é"}, `{"a":"\\ 'é' $1"}`
 	o, ok, err := s.Admit(t.Context(), n)
 	if !ok || err != nil {
@@ -135,7 +135,7 @@ func (p *place) works(t *testing.T, what, name string, usual *Store, refused map
 	if _, again, err := usual.Admit(t.Context(), n); again || err != nil {
 		t.Errorf("%s: admitted again = %v, error = %v", what, again, err)
 	}
-	if ok, err := s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+	if ok, err := s.Report(t.Context(), reportSuccess(o)); !ok || err != nil {
 		t.Errorf("%s: reported = %v, error = %v", what, ok, err)
 	}
 	here, err := s.Find(t.Context(), n.ID)
@@ -153,7 +153,7 @@ func (p *place) works(t *testing.T, what, name string, usual *Store, refused map
 // TestSessionsGetTuningSettings: sessions have the settings that only prevent outages and slowness, whatever
 // the role has.
 func TestSessionsGetTuningSettings(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{},
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{},
 		"options=-c jit=on -c idle_session_timeout=1h -c idle_in_transaction_session_timeout=0")
 	var got string
 	err := s.pool.QueryRow(t.Context(),
@@ -167,40 +167,40 @@ func TestSessionsGetTuningSettings(t *testing.T) {
 // TestFunctionsInSearchPathHaveNoEffect: functions with the same names as the server's, in a schema of the
 // search_path, have no effect [A4, A11].
 func TestFunctionsInSearchPathHaveNoEffect(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.open(t, Options{})
 	p.exec(t, "CREATE FUNCTION @@.statement_timestamp() RETURNS timestamptz LANGUAGE sql "+
 		"AS $$SELECT timestamptz '1999-12-31'$$")
 	s := p.open(t, Options{}, "options=-c search_path="+p.schema+",pg_catalog")
-	if o := mustAdmit(t, s, keyed(s)); o.CreatedAt.Year() < 2000 {
+	if o := mustAdmit(t, s, keyedOp(s)); o.CreatedAt.Year() < 2000 {
 		t.Errorf("the operation was created at %v", o.CreatedAt)
 	}
 }
 
 // TestEncodingFailureIsAnInternalError: what the driver can't encode is an internal error, and no outage.
 func TestEncodingFailureIsAnInternalError(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{})
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{})
 	_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: math.MaxInt}, addTakeover)
 	wantError(t, err, "", "the driver rejected")
 }
 
 // TestFsyncOffWhileRunning: no later admission is confirmed, because a crash could lose it.
 func TestFsyncOffWhileRunning(t *testing.T) { // [A3]
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	p := newPlace(t, server.Database(t))
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	p := newFixture(t, server.Database(t))
 	s := p.open(t, Options{})
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	for _, name := range []string{"fsync", "full_page_writes"} {
 		server.Reload(t, name, "off")
-		refuses(t, s, keyed(s), driver.ErrMisconfigured, name)
+		wantRejected(t, s, keyedOp(s), driver.ErrMisconfigured, name)
 		server.Reload(t, name, "on")
 	}
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 }
 
 // TestCheckWrites: a store that can be read but not written isn't ready.
 func TestCheckWrites(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
 	var before string
 	p.query(t, &before, "SELECT xmax::text FROM @@.meta")
@@ -219,8 +219,8 @@ func TestCheckWrites(t *testing.T) {
 
 // TestCheckLeavesNoRowVersions: while a long transaction is open, every admission would have to read past each of them.
 func TestCheckLeavesNoRowVersions(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		s := p.open(t, Options{})
 		p.hold(t, "SELECT pg_current_xact_id()") // no vacuum can remove what is deleted from now on
 		const position = "SELECT ctid::text FROM @@.meta"

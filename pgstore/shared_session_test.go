@@ -18,23 +18,23 @@ import (
 // undoes what its function hides.
 func TestOperatorsSessionSettingsArePreserved(t *testing.T) {
 	const given = "SET app.tenant = acme; SET work_mem = 777"
-	major := pgtest.Newest(t)
-	server := pgtest.Shared(t, major)
-	ways := map[string]func(*place) string{"connect_query": func(p *place) string {
-		c := parsed(t, p.dsn)
+	major := pgtest.NewestVersion(t)
+	server := pgtest.SharedServer(t, major)
+	ways := map[string]func(*fixture) string{"connect_query": func(p *fixture) string {
+		c := mustParseDSN(t, p.dsn)
 		return server.Pooler(t, p.dsn, "default_pool_size = 1",
 			"[databases]", fmt.Sprintf("%s = host=%s auth_user=postgres connect_query='%s'", c.Database, c.Host, given))
 	}}
 	if major >= 17 {
-		ways["a login trigger"] = func(p *place) string {
+		ways["a login trigger"] = func(p *fixture) string {
 			p.exec(t, "CREATE FUNCTION give() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "+given+
 				"; END$$; CREATE EVENT TRIGGER give ON login EXECUTE FUNCTION give()")
 			return p.dsn
 		}
 	}
 	for way, give := range ways {
-		p := newPlace(t, server.Database(t))
-		s := (&place{dsn: give(p), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
+		p := newFixture(t, server.Database(t))
+		s := (&fixture{dsn: give(p), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, durableOnly+`; CREATE TABLE credits (n int);
 CREATE PROCEDURE hidden() LANGUAGE plpgsql AS $$BEGIN SET synchronous_commit = off; SET work_mem = 99;
 	SET IntervalStyle = iso_8601; SET ROLE pg_monitor; END$$`)
@@ -45,8 +45,8 @@ CREATE PROCEDURE hidden() LANGUAGE plpgsql AS $$BEGIN SET synchronous_commit = o
 			"SELECT set_config('app.tenant', 'other', true)",
 			"CALL hidden()",
 		} {
-			wantError(t, execute(running(sql)), "")
-			failed := execute(running(sql + "; SELECT 1/0"))
+			wantError(t, execute(execFunc(sql)), "")
+			failed := execute(execFunc(sql + "; SELECT 1/0"))
 			if after := sessionOf(t, s); failed == nil || after != before || !strings.Contains(after, "acme") {
 				t.Errorf("with %s, after %s: the session is %q, want %q", way, sql, after, before)
 			}
@@ -55,21 +55,21 @@ CREATE PROCEDURE hidden() LANGUAGE plpgsql AS $$BEGIN SET synchronous_commit = o
 }
 
 func TestHiddenCatalog(t *testing.T) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	p, role := newPlace(t, server.Database(t)), server.Role(t)
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	p, role := newFixture(t, server.Database(t)), server.Role(t)
 	p.exec(t, "REVOKE SELECT ON pg_settings FROM public; CREATE SCHEMA @@ AUTHORIZATION "+role)
-	s := (&place{dsn: pgtest.With(p.dsn, role), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
-	wantError(t, executeTx(t, s)(running("SET synchronous_commit = off")), "")
-	mustAdmit(t, s, keyed(s))
+	s := (&fixture{dsn: pgtest.With(p.dsn, role), schema: p.schema}).open(t, Options{}, "pool_max_conns=2")
+	wantError(t, executeTx(t, s)(execFunc("SET synchronous_commit = off")), "")
+	mustAdmit(t, s, keyedOp(s))
 }
 
 // TestPoolerResets is the advice of docs/reference/handlers.md for custom settings that Pawl can't see.
 func TestPoolerResets(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, "CREATE PROCEDURE hidden() LANGUAGE sql AS 'SET app.tenant = acme'")
 		before := sessionOf(t, s)
-		wantError(t, executeTx(t, s)(running("CALL hidden()")), "")
+		wantError(t, executeTx(t, s)(execFunc("CALL hidden()")), "")
 		if after := sessionOf(t, s); after != before {
 			t.Errorf("the session is %q, want %q", after, before)
 		}
@@ -78,21 +78,21 @@ func TestPoolerResets(t *testing.T) {
 
 // TestReloadDuringFunction: a pooler's session keeps following the server's configuration.
 func TestReloadDuringFunction(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	via := &place{dsn: server.Pooler(t, server.Database(t), "default_pool_size = 1"), schema: "pawl"}
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	via := &fixture{dsn: server.Pooler(t, server.Database(t), "default_pool_size = 1"), schema: "pawl"}
 	execute := executeTx(t, via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}}))
 	wantError(t, execute(func(context.Context, pgx.Tx) error { server.Reload(t, "work_mem", "77kB"); return nil }), "")
-	wantError(t, execute(running("SELECT 1 / (current_setting('work_mem') = '77kB')::int")), "")
+	wantError(t, execute(execFunc("SELECT 1 / (current_setting('work_mem') = '77kB')::int")), "")
 }
 
 // TestTriggerDefersAgain is the advice of docs/reference/handlers.md.
 func TestTriggerDefersAgain(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.exec(t, `CREATE TABLE credits (); CREATE TABLE heads (id int PRIMARY KEY); CREATE TABLE lines (id int REFERENCES heads INITIALLY DEFERRED);
 CREATE FUNCTION book() RETURNS trigger LANGUAGE plpgsql AS
 	$$BEGIN SET CONSTRAINTS lines_id_fkey DEFERRED; INSERT INTO lines VALUES (1); INSERT INTO heads VALUES (1); RETURN NULL; END$$;
 CREATE CONSTRAINT TRIGGER book AFTER INSERT ON credits INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION book()`)
-	wantError(t, executeTx(t, p.open(t, Options{}))(running("INSERT INTO credits DEFAULT VALUES")), "")
+	wantError(t, executeTx(t, p.open(t, Options{}))(execFunc("INSERT INTO credits DEFAULT VALUES")), "")
 }
 
 // refusingTx is a program's own store, which replaces InTx.
@@ -103,6 +103,6 @@ func (refusingTx) InTx(context.Context, func(context.Context, pgx.Tx, driver.Wri
 }
 
 func TestWrapperKeepsItsInTx(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{})
-	wantError(t, executeTx(t, refusingTx{s})(running("")), driver.ErrRefused)
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{})
+	wantError(t, executeTx(t, refusingTx{s})(execFunc("")), driver.ErrRefused)
 }

@@ -29,8 +29,8 @@ func TestEndsTransaction(t *testing.T) {
 		"SELECT begin atomic FROM (SELECT 1 AS begin) AS b",
 	}
 	spaces := []string{"", "\n\t", "--';end\n", "--\r", "/*/*'*/;end--*/"}
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p, random, seen := newPlace(t, dsn), rand.New(rand.NewPCG(1, 2)), map[bool]int{}
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p, random, seen := newFixture(t, dsn), rand.New(rand.NewPCG(1, 2)), map[bool]int{}
 		pick := func(from []string) string { return from[random.IntN(len(from))] }
 		for i := range 1000 {
 			sql, escapes := pick(spaces)+pick(statements)+pick(spaces)+";"+pick(spaces)+pick(statements), i%2 == 0
@@ -55,13 +55,13 @@ func TestEndsTransaction(t *testing.T) {
 // no session [A2, A3].
 func TestFunctionEndsTransaction(t *testing.T) {
 	const write = "INSERT INTO public.credits DEFAULT VALUES"
-	ends := map[string]function{
-		"without the cursor": running("CLOSE ALL; COMMIT"),
-		"rollback":           running("rollback"),
-		"chain":              running("ROLLBACK AND CHAIN"),
-		"in one text":        running("ABORT; BEGIN; SET app.tenant = acme; " + write + "; END"),
-		"PgConn commits":     unwatched("COMMIT; " + write),
-		"PgConn rolls back":  unwatched("ROLLBACK"),
+	ends := map[string]txFunc{
+		"without the cursor": execFunc("CLOSE ALL; COMMIT"),
+		"rollback":           execFunc("rollback"),
+		"chain":              execFunc("ROLLBACK AND CHAIN"),
+		"in one text":        execFunc("ABORT; BEGIN; SET app.tenant = acme; " + write + "; END"),
+		"PgConn commits":     unguardedExec("COMMIT; " + write),
+		"PgConn rolls back":  unguardedExec("ROLLBACK"),
 		"in a batch": func(ctx context.Context, tx pgx.Tx) error {
 			b := &pgx.Batch{}
 			b.Queue("rollback")
@@ -70,7 +70,7 @@ func TestFunctionEndsTransaction(t *testing.T) {
 		},
 		"prepared": func(ctx context.Context, tx pgx.Tx) error {
 			_, _ = tx.Prepare(ctx, "mine", "COMMIT")
-			return errors.Join(running("CLOSE ALL")(ctx, tx), running("mine")(ctx, tx))
+			return errors.Join(execFunc("CLOSE ALL")(ctx, tx), execFunc("mine")(ctx, tx))
 		},
 		"before a copy": func(ctx context.Context, tx pgx.Tx) error {
 			copyRow := func() error {
@@ -78,10 +78,10 @@ func TestFunctionEndsTransaction(t *testing.T) {
 					pgx.CopyFromRows([][]any{{1}}))
 				return err
 			}
-			return errors.Join(copyRow(), running("rollback")(ctx, tx), copyRow())
+			return errors.Join(copyRow(), execFunc("rollback")(ctx, tx), copyRow())
 		},
 	}
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, "CREATE TABLE credits (n int)")
 		execute, before := executeTx(t, s), sessionOf(t, s)
@@ -89,8 +89,8 @@ func TestFunctionEndsTransaction(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				p.exec(t, "DELETE FROM credits; DELETE FROM @@.operations")
 				err := execute(func(ctx context.Context, tx pgx.Tx) error {
-					return errors.Join(running(write)(ctx, tx), end(ctx, tx), running(write)(ctx, tx),
-						running("COMMIT")(ctx, tx))
+					return errors.Join(execFunc(write)(ctx, tx), end(ctx, tx), execFunc(write)(ctx, tx),
+						execFunc("COMMIT")(ctx, tx))
 				})
 				wantError(t, err, driver.ErrNotConfirmed, "the function ended")
 				n := p.count(t, "SELECT (SELECT count(*) FROM credits) + count(*) FROM @@.operations")
@@ -104,14 +104,14 @@ func TestFunctionEndsTransaction(t *testing.T) {
 
 // TestHarmlessRollbacks: a function can use savepoints, and can roll back before it returns its own error.
 func TestHarmlessRollbacks(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, _, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, _, via *fixture) {
 		execute, mine := executeTx(t, via.open(t, Options{})), errors.New("mine")
 		wantError(t, execute(func(ctx context.Context, tx pgx.Tx) error {
-			_ = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return running("SELECT 1/0")(ctx, tx) })
-			return pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return running("SELECT '; COMMIT'")(ctx, tx) })
+			_ = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return execFunc("SELECT 1/0")(ctx, tx) })
+			return pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return execFunc("SELECT '; COMMIT'")(ctx, tx) })
 		}), "")
-		for _, end := range []function{
-			running("ROLLBACK;"),
+		for _, end := range []txFunc{
+			execFunc("ROLLBACK;"),
 			func(ctx context.Context, tx pgx.Tx) error { return tx.Rollback(ctx) },
 		} {
 			if err := execute(func(ctx context.Context, tx pgx.Tx) error {

@@ -11,9 +11,9 @@ import (
 
 // Each call that times out mentions the standby, and a migration reports what it may have changed.
 func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
-	r := startReplicated(t, pgtest.Newest(t))
+	r := startReplicaPair(t, pgtest.NewestVersion(t))
 	s := r.open(t, Options{Replicated: true})
-	known := mustAdmit(t, s, keyed(s))
+	known := mustAdmit(t, s, keyedOp(s))
 	app := r.primary.Role(t) // it sees the standby's connection, but not its state
 	r.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+app+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+app)
 	warnings := func() []string {
@@ -27,7 +27,7 @@ func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
 	r.standby.Stop(t)
 	defer r.standby.Restart(t) // Close waits for the commits
 	r.primary.Await(t, "SELECT NOT EXISTS (SELECT FROM pg_stat_replication)")
-	says(t, warnings(), "no synchronous standby")
+	wantText(t, warnings(), "no synchronous standby")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
@@ -38,7 +38,7 @@ func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
 		func(ctx context.Context) error { _, err := s.Find(ctx, known.ID); return err },
 		func(ctx context.Context) error { _, err := s.Check(ctx); return err },
 		func(ctx context.Context) error { return s.Change(ctx, known.ID, addTakeover) },
-		func(ctx context.Context) error { _, err := s.Report(ctx, succeeded(known)); return err },
+		func(ctx context.Context) error { _, err := s.Report(ctx, reportSuccess(known)); return err },
 		func(ctx context.Context) error { _, err := s.RaiseEpoch(ctx); return err },
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

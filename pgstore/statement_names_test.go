@@ -17,10 +17,10 @@ import (
 )
 
 // behindPooler returns a schema, and the same one behind PgBouncer.
-func behindPooler(t *testing.T, settings ...string) (p, via *place) {
-	server := pgtest.Shared(t, pgtest.Newest(t))
-	p = newPlace(t, server.Database(t))
-	return p, &place{dsn: server.Pooler(t, p.dsn, settings...), schema: p.schema}
+func behindPooler(t *testing.T, settings ...string) (p, via *fixture) {
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
+	p = newFixture(t, server.Database(t))
+	return p, &fixture{dsn: server.Pooler(t, p.dsn, settings...), schema: p.schema}
 }
 
 // inSession returns a number from the only session of a store's pooler.
@@ -36,25 +36,25 @@ func inSession(t *testing.T, s *Store, sql string) (n int) {
 func poolerTracks(t *testing.T) bool {
 	_, via := behindPooler(t, "default_pool_size = 1")
 	s := via.open(t, Options{})
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	return inSession(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE name ILIKE 'pgbouncer%'") > 0
 }
 
-// wholeLife sends each kind of transaction that uses names. It leaves two successes, one of them with a takeover.
-func wholeLife(t *testing.T, s *Store) {
-	o, ok, err := s.Admit(t.Context(), keyed(s))
+// runLifecycle sends each kind of transaction that uses names. It leaves two successes, one of them with a takeover.
+func runLifecycle(t *testing.T, s *Store) {
+	o, ok, err := s.Admit(t.Context(), keyedOp(s))
 	if !ok || err != nil {
 		t.Errorf("admitted = %v, error = %v", ok, err)
 		return
 	}
-	if ok, err := s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+	if ok, err := s.Report(t.Context(), reportSuccess(o)); !ok || err != nil {
 		t.Errorf("reported = %v, error = %v", ok, err)
 	}
 	wantError(t, s.Change(t.Context(), o.ID, addTakeover), "")
 	if k, err := s.Find(t.Context(), o.ID); err != nil || k.Operation == nil || k.Operation.Takeovers != 1 {
 		t.Errorf("found %+v, error = %v", k.Operation, err)
 	}
-	wantError(t, perform(t.Context(), s, keyed(s), running("SELECT")), "")
+	wantError(t, perform(t.Context(), s, keyedOp(s), execFunc("SELECT")), "")
 }
 
 // TestNamedStatementsSurvivePoolerSessionChanges: the sessions of a pooler can lack or lose the statements at
@@ -71,7 +71,7 @@ func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
 	for _, setting := range settings {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, "default_pool_size = 3", setting)
-			other := newPlace(t, p.dsn)
+			other := newFixture(t, p.dsn)
 			patient := Options{
 				Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second},
 			}
@@ -79,13 +79,13 @@ func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
 				via.open(t, patient, "pool_max_conns=4"),
 				// Use the query mode of older versions.
 				via.open(t, patient, "pool_max_conns=4", "default_query_exec_mode=cache_describe"),
-				(&place{dsn: via.dsn, schema: other.schema}).open(t, patient, "pool_max_conns=4"),
+				(&fixture{dsn: via.dsn, schema: other.schema}).open(t, patient, "pool_max_conns=4"),
 			}
 			var all sync.WaitGroup
 			for i := range 9 {
 				all.Go(func() {
 					for range 4 {
-						wholeLife(t, stores[i%3])
+						runLifecycle(t, stores[i%3])
 					}
 				})
 			}
@@ -147,13 +147,13 @@ func TestNamedStatementsCoexistWithOtherClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, via := behindPooler(t, settings...)
-			s := via.open(t, patient(), "pool_max_conns=4")
+			s := via.open(t, longTimeout(), "pool_max_conns=4")
 			defer neighbor(t, via.dsn, do)()
 			var all sync.WaitGroup
 			for range 4 {
 				all.Go(func() {
 					for range 10 {
-						wholeLife(t, s)
+						runLifecycle(t, s)
 					}
 				})
 			}
@@ -176,7 +176,7 @@ func TestSessionPreparesEachStatementOnce(t *testing.T) {
 	}{{mode: "cache_describe", want: 0}, {mode: "cache_statement", want: 12}} {
 		s := via.open(t, Options{}, "pool_max_conns=1", "default_query_exec_mode="+c.mode)
 		for range 3 {
-			wholeLife(t, s)
+			runLifecycle(t, s)
 		}
 		if n := inSession(t, s, reused); n < c.want || c.want == 0 && n > 0 {
 			t.Errorf("with %s, the session has used %d statements again, want %d", c.mode, n, c.want)
@@ -192,13 +192,13 @@ func TestRolledBackAdmissionDoesNotCountAfterMiss(t *testing.T) {
 		settings = append(settings, "max_prepared_statements = 0")
 	}
 	p, via := behindPooler(t, settings...)
-	g := &grouping{place: p}
+	g := &batchFixture{fixture: p}
 	g.s = via.open(t, Options{
 		Timings: timings.Timings{AdmissionBound: time.Hour},
 		dial:    g.network.Dial,
 	}, "pool_max_conns=1")
-	wholeLife(t, g.s)
-	o, n := mustAdmit(t, g.s, keyed(g.s)), keyed(g.s)
+	runLifecycle(t, g.s)
+	o, n := mustAdmit(t, g.s, keyedOp(g.s)), keyedOp(g.s)
 	if _, err := g.s.pool.Exec(t.Context(),
 		"DEALLOCATE "+g.s.statementNames.nameOf("", g.s.sql["settle_one"])); err != nil {
 		t.Fatal(err)
@@ -211,8 +211,8 @@ func TestRolledBackAdmissionDoesNotCountAfterMiss(t *testing.T) {
 		}
 		return nil
 	}
-	g.together(t, func() { g.network.Disturb(rival, nil) }, g.admits(t, n, false, ""), func() {
-		if ok, err := g.s.Report(t.Context(), succeeded(o)); !ok || err != nil {
+	g.runBatch(t, func() { g.network.SetHooks(rival, nil) }, g.admitCall(t, n, false, ""), func() {
+		if ok, err := g.s.Report(t.Context(), reportSuccess(o)); !ok || err != nil {
 			t.Errorf("reported = %v, error = %v", ok, err)
 		}
 	})
@@ -226,9 +226,9 @@ func TestNamedTransactionIsNotResentAfterLostResponse(t *testing.T) {
 	var network pgtest.Network
 	p, via := behindPooler(t)
 	s := via.open(t, Options{dial: network.Dial})
-	mustAdmit(t, s, keyed(s))
+	mustAdmit(t, s, keyedOp(s))
 	loseNextCommit(&network)
-	refuses(t, s, keyed(s), driver.ErrNotConfirmed)
+	wantRejected(t, s, keyedOp(s), driver.ErrNotConfirmed)
 	p.await(t, "SELECT (count(*) = 2)::integer FROM @@.operations")
 }
 
@@ -240,16 +240,16 @@ func TestFunctionDeallocates(t *testing.T) {
 	p.exec(t, "CREATE TABLE credits ()")
 	const sql = "INSERT INTO credits DEFAULT VALUES; DEALLOCATE ALL"
 	for range 2 {
-		wantError(t, perform(t.Context(), s, keyed(s), running(sql)), "")
-		wholeLife(t, s)
+		wantError(t, perform(t.Context(), s, keyedOp(s), execFunc(sql)), "")
+		runLifecycle(t, s)
 	}
 	if !s.statementNames.isEnabled() {
 		t.Error("the store has stopped using names")
 	}
-	n, calls := keyed(s), 0
+	n, calls := keyedOp(s), 0
 	hidden := func(ctx context.Context, tx pgx.Tx) error {
 		calls++
-		return unwatched(sql)(ctx, tx)
+		return unguardedExec(sql)(ctx, tx)
 	}
 	wantError(t, perform(t.Context(), s, n, hidden), driver.ErrNotConfirmed, "nothing was written")
 	wantError(t, perform(t.Context(), s, n, hidden), "")
@@ -263,9 +263,9 @@ func TestFunctionDeallocates(t *testing.T) {
 func TestOutdatedStatementIsPreparedAgain(t *testing.T) {
 	p, via := behindPooler(t, "default_pool_size = 1")
 	s := via.open(t, Options{}, "pool_max_conns=1")
-	wholeLife(t, s)
+	runLifecycle(t, s)
 	p.exec(t, "ALTER TABLE @@.operations ALTER settled_by TYPE varchar")
-	wholeLife(t, s)
+	runLifecycle(t, s)
 }
 
 // TestStatementNamesPauseAfterManyMisses: names aren't used for a while if most transactions miss one.

@@ -13,9 +13,9 @@ import (
 )
 
 func TestStoreSuitePasses(t *testing.T) {
-	each(t, func(t *testing.T, major int, dsn string) {
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
 		storetest.Run(t, harness(dsn))
-		if major == pgtest.Newest(t) {
+		if major == pgtest.NewestVersion(t) {
 			storetest.RunTx[pgx.Tx](t, harness(dsn))
 		}
 	})
@@ -23,7 +23,7 @@ func TestStoreSuitePasses(t *testing.T) {
 
 func harness(dsn string, parameters ...string) storetest.New {
 	return func(t *testing.T, tm timings.Timings) storetest.Data {
-		p := newPlace(t, dsn).withClock(t)
+		p := newFixture(t, dsn).withClock(t)
 		networks := map[driver.Store]*pgtest.Network{}
 		return storetest.Data{
 			Durable: true,

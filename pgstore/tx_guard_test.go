@@ -18,46 +18,46 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// bothWays runs a test with direct connections, and behind PgBouncer with these settings. The store is opened
+// directAndPooled runs a test with direct connections, and behind PgBouncer with these settings. The store is opened
 // at via, and the test looks at p.
-func bothWays(t *testing.T, major int, test func(t *testing.T, p, via *place), settings ...string) {
+func directAndPooled(t *testing.T, major int, test func(t *testing.T, p, via *fixture), settings ...string) {
 	for _, way := range []string{"direct", "behind PgBouncer"} {
 		t.Run(way, func(t *testing.T) {
-			server := pgtest.Shared(t, major)
-			p := newPlace(t, server.Database(t))
+			server := pgtest.SharedServer(t, major)
+			p := newFixture(t, server.Database(t))
 			via := p
 			if way != "direct" {
-				via = &place{dsn: server.Pooler(t, p.dsn, settings...), schema: p.schema}
+				via = &fixture{dsn: server.Pooler(t, p.dsn, settings...), schema: p.schema}
 			}
 			test(t, p, via)
 		})
 	}
 }
 
-// function is the caller's part of a transaction.
-type function func(ctx context.Context, tx pgx.Tx) error
+// txFunc is the caller's part of a transaction.
+type txFunc func(ctx context.Context, tx pgx.Tx) error
 
-func running(sql string) function {
+func execFunc(sql string) txFunc {
 	return func(ctx context.Context, tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, sql)
 		return err
 	}
 }
 
-// unwatched sends SQL that txGuard doesn't see.
-func unwatched(sql string) function {
+// unguardedExec sends SQL that txGuard doesn't see.
+func unguardedExec(sql string) txFunc {
 	return func(ctx context.Context, tx pgx.Tx) error { return tx.Conn().PgConn().Exec(ctx, sql).Close() }
 }
 
 var errPanicked = errors.New("the function panicked")
 
 // executeTx returns ExecuteTx on a store, under a new key each time.
-func executeTx(t *testing.T, s driver.Store) func(function) error {
+func executeTx(t *testing.T, s driver.Store) func(txFunc) error {
 	g, err := core.New(t.Context(), s, core.Config{Passive: true}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(f function) (err error) {
+	return func(f txFunc) (err error) {
 		defer func() {
 			if recover() != nil {
 				err = errPanicked
@@ -79,18 +79,18 @@ func executeTx(t *testing.T, s driver.Store) func(function) error {
 // pool can ping a connection in any run, so the least of three counts.
 func roundTrips(n *pgtest.Network, do func()) int32 {
 	var trips atomic.Int32
-	n.Disturb(func([]byte) error { trips.Add(1); return nil }, nil)
+	n.SetHooks(func([]byte) error { trips.Add(1); return nil }, nil)
 	count := func() int32 { do(); return trips.Swap(0) }
 	return min(count(), count(), count())
 }
 
 func TestExecuteTxRoundTrips(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		var network pgtest.Network
 		execute := executeTx(t, via.open(t, Options{dial: network.Dial}, "pool_max_conns=2"))
 		p.exec(t, "CREATE TABLE credits ()")
 		if n := roundTrips(&network, func() {
-			wantError(t, execute(running("INSERT INTO credits DEFAULT VALUES")), "")
+			wantError(t, execute(execFunc("INSERT INTO credits DEFAULT VALUES")), "")
 		}); n != 3 {
 			t.Errorf("there are %d round trips, want two and the function's own", n)
 		}
@@ -114,20 +114,20 @@ func sessionOf(t *testing.T, s *Store) (all string) {
 func TestFunctionChangesSession(t *testing.T) {
 	mine := errors.New("mine")
 	ends := map[string]struct {
-		do   function
+		do   txFunc
 		want error
 	}{
-		"returns":            {running(""), nil},
-		"closes its cursors": {running("CLOSE ALL"), nil},
+		"returns":            {execFunc(""), nil},
+		"closes its cursors": {execFunc("CLOSE ALL"), nil},
 		"returns an error":   {func(context.Context, pgx.Tx) error { return mine }, mine},
 		"panics":             {func(context.Context, pgx.Tx) error { panic("mine") }, errPanicked},
 		"commits": {
 			func(ctx context.Context, tx pgx.Tx) error { return tx.Commit(ctx) },
 			driver.ErrNotConfirmed,
 		},
-		"commits and goes on": {unwatched("COMMIT; BEGIN"), driver.ErrNotConfirmed},
-		"rolls back":          {unwatched("ROLLBACK; SET ROLE pg_monitor; SET work_mem = 77"), driver.ErrNotConfirmed},
-		"begins again":        {unwatched("ROLLBACK; SET ROLE pg_monitor; COMMIT; BEGIN"), driver.ErrNotConfirmed},
+		"commits and goes on": {unguardedExec("COMMIT; BEGIN"), driver.ErrNotConfirmed},
+		"rolls back":          {unguardedExec("ROLLBACK; SET ROLE pg_monitor; SET work_mem = 77"), driver.ErrNotConfirmed},
+		"begins again":        {unguardedExec("ROLLBACK; SET ROLE pg_monitor; COMMIT; BEGIN"), driver.ErrNotConfirmed},
 	}
 	changes := []string{
 		"SET synchronous_commit = off", "SET LOCAL synchronous_commit = off", "SET client_min_messages = error",
@@ -138,15 +138,15 @@ func TestFunctionChangesSession(t *testing.T) {
 		"SET app.tenant = acme", "SET TimeZone = 'Europe/Oslo'", "SET session_replication_role = replica",
 		"DECLARE c CURSOR WITH HOLD FOR SELECT 1",
 	}
-	each(t, func(t *testing.T, major int, _ string) {
-		bothWays(t, major, func(t *testing.T, p, via *place) {
+	eachVersion(t, func(t *testing.T, major int, _ string) {
+		directAndPooled(t, major, func(t *testing.T, p, via *fixture) {
 			s := via.open(t, Options{}, "pool_max_conns=2", "TimeZone=Asia/Tokyo")
 			p.exec(t, "CREATE TABLE credits (); "+durableOnly)
 			execute, before, committed := executeTx(t, s), sessionOf(t, s), 0
 			for name, end := range ends {
 				for _, change := range changes {
 					err := execute(func(ctx context.Context, tx pgx.Tx) error {
-						wantError(t, running("INSERT INTO credits DEFAULT VALUES; "+change)(ctx, tx), "")
+						wantError(t, execFunc("INSERT INTO credits DEFAULT VALUES; "+change)(ctx, tx), "")
 						return end.do(ctx, tx)
 					})
 					if err == nil {
@@ -173,14 +173,14 @@ const durableOnly = `ALTER TABLE @@.operations ADD CHECK (current_setting('synch
 // TestDeferredTrigger: the caller's deferred trigger runs with the function's settings, and can't weaken the
 // commit [A3].
 func TestDeferredTrigger(t *testing.T) {
-	bothWays(t, pgtest.Newest(t), func(t *testing.T, p, via *place) {
+	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
 		p.exec(t, durableOnly+`; CREATE TABLE credits (); CREATE TABLE audit (tenant text);
 CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
 	$$BEGIN INSERT INTO audit VALUES (current_setting('app.tenant')); SET synchronous_commit = off; RETURN NULL; END$$;
 CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON credits INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION audit()`)
 		before := sessionOf(t, s)
-		wantError(t, executeTx(t, s)(running("SET LOCAL app.tenant = acme; INSERT INTO credits DEFAULT VALUES")), "")
+		wantError(t, executeTx(t, s)(execFunc("SET LOCAL app.tenant = acme; INSERT INTO credits DEFAULT VALUES")), "")
 		if n, after := p.count(t, "SELECT count(*) FROM audit WHERE tenant = 'acme'"), sessionOf(t, s); n != 1 ||
 			after != before {
 			t.Errorf("the trigger wrote %d rows, want 1; the session is %q, want %q", n, after, before)
@@ -190,15 +190,15 @@ CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON credits INITIALLY DEFERRED FOR E
 
 // TestDefaultRole: a session gets back the role that its user has by default, also after InTx.
 func TestDefaultRole(t *testing.T) {
-	each(t, func(t *testing.T, major int, _ string) {
-		bothWays(t, major, func(t *testing.T, p, via *place) {
-			role := pgtest.Shared(t, major).Role(t, "SUPERUSER")
-			p.exec(t, "ALTER ROLE postgres IN DATABASE "+parsed(t, p.dsn).Database+" SET role = "+role)
+	eachVersion(t, func(t *testing.T, major int, _ string) {
+		directAndPooled(t, major, func(t *testing.T, p, via *fixture) {
+			role := pgtest.SharedServer(t, major).Role(t, "SUPERUSER")
+			p.exec(t, "ALTER ROLE postgres IN DATABASE "+mustParseDSN(t, p.dsn).Database+" SET role = "+role)
 			p.endSessions(t)
 			s := via.open(t, Options{}, "pool_max_conns=2")
 			before := sessionOf(t, s)
 			wantError(t, s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error {
-				return running("SET ROLE pg_monitor")(ctx, tx)
+				return execFunc("SET ROLE pg_monitor")(ctx, tx)
 			}), "")
 			if after := sessionOf(t, s); after != before || !strings.Contains(after, role) {
 				t.Errorf("the session is %q, want %q with the role %s", after, before, role)
@@ -209,19 +209,19 @@ func TestDefaultRole(t *testing.T) {
 
 // TestOrdinaryRole: taking a session back needs no special right.
 func TestOrdinaryRole(t *testing.T) {
-	each(t, func(t *testing.T, major int, dsn string) {
-		p, role := newPlace(t, dsn), pgtest.Shared(t, major).Role(t, "IN ROLE pg_monitor")
-		p.exec(t, "GRANT CREATE ON DATABASE "+parsed(t, dsn).Database+" TO "+role)
-		s := newPlace(t, pgtest.With(dsn, role)).open(t, Options{}, "pool_max_conns=2")
-		wantError(t, executeTx(t, s)(running("SET ROLE pg_monitor")), "")
-		mustAdmit(t, s, keyed(s))
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
+		p, role := newFixture(t, dsn), pgtest.SharedServer(t, major).Role(t, "IN ROLE pg_monitor")
+		p.exec(t, "GRANT CREATE ON DATABASE "+mustParseDSN(t, dsn).Database+" TO "+role)
+		s := newFixture(t, pgtest.With(dsn, role)).open(t, Options{}, "pool_max_conns=2")
+		wantError(t, executeTx(t, s)(execFunc("SET ROLE pg_monitor")), "")
+		mustAdmit(t, s, keyedOp(s))
 	})
 }
 
 // TestServerChangesDuringFunction: nothing is committed if the server stops being durable while the function runs [A3].
 func TestServerChangesDuringFunction(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	p := newPlace(t, server.Database(t))
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	p := newFixture(t, server.Database(t))
 	execute := executeTx(t, p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Hour}}))
 	for _, name := range []string{"fsync", "full_page_writes"} {
 		wantError(t, execute(func(context.Context, pgx.Tx) error {
@@ -238,9 +238,9 @@ func TestServerChangesDuringFunction(t *testing.T) {
 
 func TestExecuteTxWithoutResponse(t *testing.T) { // [A6]
 	var network pgtest.Network
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	execute := executeTx(t, p.open(t, Options{dial: network.Dial}))
 	loseNextCommit(&network)
-	wantError(t, execute(running("")), driver.ErrNotConfirmed)
+	wantError(t, execute(execFunc("")), driver.ErrNotConfirmed)
 	p.await(t, "SELECT count(*) FROM @@.operations WHERE status = 60")
 }

@@ -30,13 +30,13 @@ func admitIn(n driver.NewOperation) func(context.Context, pgx.Tx, driver.Writer)
 
 // TestInTxCommitsAllOrNothing: the caller's own write and the operation are one commit, or nothing.
 func TestInTxCommitsAllOrNothing(t *testing.T) {
-	each(t, func(t *testing.T, _ int, dsn string) {
-		p := newPlace(t, dsn)
+	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+		p := newFixture(t, dsn)
 		s := p.open(t, Options{}, "pool_max_conns=2", "options=-c search_path="+p.schema+" -c TimeZone=Asia/Tokyo")
 		p.exec(t, "CREATE TABLE @@.credits (id serial, zone text)")
 		mine := errors.New("mine")
 		for _, fail := range []error{nil, mine, nil} {
-			n, rows := issued(t, s), p.count(t, "SELECT count(*) FROM @@.credits")
+			n, rows := grantedOp(t, s), p.count(t, "SELECT count(*) FROM @@.credits")
 			err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
 				if err := admitIn(n)(ctx, tx, in); err != nil {
 					return err
@@ -69,14 +69,15 @@ func TestInTxCommitsAllOrNothing(t *testing.T) {
 // TestInTxSettings: what the caller's statements set, for the transaction or the session, breaks neither this
 // commit nor later operations [A11].
 func TestInTxSettings(t *testing.T) {
-	s := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t)).open(t, Options{}, "pool_max_conns=2")
+	s := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).open(t, Options{},
+		"pool_max_conns=2")
 	for _, sql := range []string{
 		"SET LOCAL synchronous_commit = off", "SET synchronous_commit = off", "SET search_path = public",
 		"SET client_encoding = LATIN1",
 		"SET default_transaction_isolation = serializable", "SET statement_timeout = 0",
 		"SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY",
 	} {
-		n := keyed(s)
+		n := keyedOp(s)
 		err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
 			if _, err := tx.Exec(ctx, sql); err != nil {
 				return err
@@ -86,19 +87,19 @@ func TestInTxSettings(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", sql, err)
 		}
-		mustAdmit(t, s, keyed(s))
+		mustAdmit(t, s, keyedOp(s))
 	}
 	if _, err := s.pool.Exec(t.Context(), "SET synchronous_commit = off"); err != nil { // behind the store's back
 		t.Fatal(err)
 	}
-	refuses(t, s, keyed(s), driver.ErrMisconfigured, `synchronous_commit is "off"`)
-	mustAdmit(t, s, keyed(s)) // on a new connection
+	wantRejected(t, s, keyedOp(s), driver.ErrMisconfigured, `synchronous_commit is "off"`)
+	mustAdmit(t, s, keyedOp(s)) // on a new connection
 }
 
 // TestEndedTransactionCommitsNothing: a transaction that was ended, that failed, or that takes too long commits
 // nothing, and doesn't count as confirmed.
 func TestEndedTransactionCommitsNothing(t *testing.T) {
-	p := newPlace(t, pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: 500 * time.Millisecond}}, "pool_max_conns=2")
 	for what, spoil := range map[string]func(context.Context, pgx.Tx) error{
 		"rolled back": func(ctx context.Context, tx pgx.Tx) error { return tx.Rollback(ctx) },
@@ -116,7 +117,7 @@ func TestEndedTransactionCommitsNothing(t *testing.T) {
 		},
 		"idle too long": func(ctx context.Context, _ pgx.Tx) error { <-ctx.Done(); return nil },
 	} {
-		n := keyed(s)
+		n := keyedOp(s)
 		err := s.InTx(t.Context(), func(ctx context.Context, tx pgx.Tx, in driver.Writer) error {
 			if err := admitIn(n)(ctx, tx, in); err != nil {
 				return err
@@ -138,5 +139,5 @@ func TestEndedTransactionCommitsNothing(t *testing.T) {
 		defer func() { _ = recover() }()
 		_ = s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error { panic("mine") })
 	}()
-	wantError(t, s.InTx(t.Context(), admitIn(keyed(s))), "") // the only connection for transactions is free again
+	wantError(t, s.InTx(t.Context(), admitIn(keyedOp(s))), "") // the only connection for transactions is free again
 }

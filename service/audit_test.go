@@ -39,23 +39,23 @@ func TestUnusedGrants(t *testing.T) {
 	s.advance(time.Hour)
 	s.want(201, root, "POST /v1/grants", strings.ReplaceAll(grant("other", "x"), `"tenant":"a"`, `"tenant":"b"`))
 	s.want(201, root, "POST /v1/grants", grant("used", "x"))
-	s.want(200, root, "POST /v1/operations", under("grant", "used"))
+	s.want(200, root, "POST /v1/operations", bodyFor("grant", "used"))
 	for _, c := range []struct{ token, query, want string }{
 		{root, "", "[other open old expired]"},
 		{root, "&status=open", "[other open]"},
 		{root, "&kind=k", "[]"},
 		{root, "&grant=other&tenant=b", "[other open]"},
-		{limited, "", "[old expired]"},
-		{limited, "&tenant=b", "[]"},
-		{limited, "&grant=other&tenant=b", "[]"},
-		{foreign, "", "[]"},
+		{scopedToken, "", "[old expired]"},
+		{scopedToken, "&tenant=b", "[]"},
+		{scopedToken, "&grant=other&tenant=b", "[]"},
+		{foreignToken, "", "[]"},
 	} {
 		if got := fmt.Sprint(s.unused(c.token, c.query)); got != c.want {
 			t.Errorf("%.7s with %q: got %s, want %s", c.token, c.query, got, c.want)
 		}
 	}
 	for i := range 1001 { // more rows than one page scans
-		s.want(201, busy, "POST /v1/grants", grant(fmt.Sprint("t-", i), "x"))
+		s.want(201, noLimitToken, "POST /v1/grants", grant(fmt.Sprint("t-", i), "x"))
 	}
 	if all, expired := s.unused(root, ""), s.unused(root, "&status=expired"); len(all) != 1003 || len(expired) != 1 {
 		t.Errorf("%d grants, and of them %v", len(all), expired)
@@ -65,7 +65,7 @@ func TestUnusedGrants(t *testing.T) {
 func TestOperationExportFiltersAndEscapesRows(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", strings.Replace(grant("=1+1", "x"), "bob", "@bob", 1))
-	created := s.want(200, root, "POST /v1/operations", under("grant", "=1+1")).str("created_at")
+	created := s.want(200, root, "POST /v1/operations", bodyFor("grant", "=1+1")).str("created_at")
 	reads := s.reads.Load()
 	if s.want(200, root, "GET /v1/operations", ""); s.reads.Load() != reads {
 		t.Error("a plain list must not read single operations, " +
@@ -73,14 +73,15 @@ func TestOperationExportFiltersAndEscapesRows(t *testing.T) {
 	}
 	s.advance(48 * time.Hour)
 	for i := range 150 {
-		s.want(200, busy, "POST /v1/operations", fmt.Sprintf(`{"under":{"key":"k-%d"},%s,%s}`, i, intent("x"), asBob))
+		s.want(200, noLimitToken, "POST /v1/operations",
+			fmt.Sprintf(`{"under":{"key":"k-%d"},%s,%s}`, i, intent("x"), asBob))
 	}
 	for _, c := range []struct {
 		token, query string
 		rows         int
 	}{
 		{root, "", 151},
-		{limited, "", 1},
+		{scopedToken, "", 1},
 		{root, "tenant=a", 1},
 		{root, "since=" + created[:10] + "&until=" + created[:10], 1},
 		{root, "until=" + created, 0},
@@ -137,10 +138,10 @@ func TestLookalikeNamesAreRejected(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", grant("t-1", "x"))
 	s.want(400, root, "POST /v1/grants", grant("t-1 ", "x"))
-	s.want(200, root, "POST /v1/operations", under("key", "caf\u00e9", intent("x")))
+	s.want(200, root, "POST /v1/operations", bodyFor("key", "caf\u00e9", intent("x")))
 	for _, call := range []string{"POST /v1/operations", "POST /v1/tasks"} {
-		s.want(400, root, call, under("key", "cafe\u0301", intent("x")))
-		if r := s.want(403, root, call, under("grant", "t-1 ")); !strings.Contains(r.text, "a space") {
+		s.want(400, root, call, bodyFor("key", "cafe\u0301", intent("x")))
+		if r := s.want(403, root, call, bodyFor("grant", "t-1 ")); !strings.Contains(r.text, "a space") {
 			t.Errorf("%s doesn't name the space: %s", call, r.text)
 		}
 	}

@@ -24,12 +24,12 @@ func TestDocumentedBoundsAreAccepted(t *testing.T) {
 			t.Parallel()
 			s := newServer(t)
 			for _, r := range boundRequests(t, call) {
-				task := s.want(201, busy, "POST /v1/tasks", under("key", uuid.NewString(), intent("x")))
+				task := s.want(201, noLimitToken, "POST /v1/tasks", bodyFor("key", uuid.NewString(), intent("x")))
 				fill := strings.NewReplacer(
 					"{id}", task.str("operation.id"), "{name}", "invalid",
 					someToken, task.str("task.token"), someName, uuid.NewString(),
 				)
-				got := s.call(busy, fill.Replace(r.call), fill.Replace(r.body), r.headers...)
+				got := s.call(noLimitToken, fill.Replace(r.call), fill.Replace(r.body), r.headers...)
 				if got.status == http.StatusBadRequest || got.status == http.StatusTooManyRequests ||
 					got.status >= 500 {
 					t.Errorf("%s: got %d %.300s", r.what, got.status, got.str("detail"))

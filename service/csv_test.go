@@ -38,12 +38,12 @@ func (s *server) columns(token, call string, names ...string) (lines []string) {
 // TestAdjacentExportPeriodsPartitionEvents: wherever two periods meet, each event is in exactly one of them [L2].
 func TestAdjacentExportPeriodsPartitionEvents(t *testing.T) {
 	s := newServer(t)
-	s.want(202, office, "POST /v1/approvals", deployment("twice"))
+	s.want(202, portalToken, "POST /v1/approvals", deployment("twice"))
 	s.advance(time.Minute)
-	s.want(200, office, "POST /v1/answers", s.approvalBody("bob", "twice"), lead("bob")...)
+	s.want(200, portalToken, "POST /v1/answers", s.approvalBody("bob", "twice"), lead("bob")...)
 	s.advance(100 * 24 * time.Hour)
-	s.want(202, office, "POST /v1/approvals", deployment("twice"))
-	s.want(202, office, "POST /v1/approvals", deployment("other"))
+	s.want(202, portalToken, "POST /v1/approvals", deployment("twice"))
+	s.want(202, portalToken, "POST /v1/approvals", deployment("other"))
 	const export = "GET /v1/approvals.csv?"
 	events := func(query string) []string {
 		return slices.Sorted(slices.Values(s.columns(auditor, export+query, "at", "id", "what")))
@@ -81,8 +81,8 @@ func TestAdjacentExportPeriodsPartitionEvents(t *testing.T) {
 
 func TestExportIdentifiesEachApprover(t *testing.T) {
 	s := newServer(t)
-	s.want(202, office, "POST /v1/approvals", deployment("d"))
-	s.want(200, office, "POST /v1/answers", s.approvalBody("bob", "d"),
+	s.want(202, portalToken, "POST /v1/approvals", deployment("d"))
+	s.want(200, portalToken, "POST /v1/answers", s.approvalBody("bob", "d"),
 		append(lead("bob"), "Pawl-Identity-Provider", "=login")...)
 	s.want(200, root, "POST /v1/voids", `{"person":"bob"}`, "Pawl-Principal", "nina")
 	got := s.columns(auditor, "GET /v1/approvals.csv", "by", "by_identity_provider", "credential", "effect", "rule")
@@ -94,9 +94,9 @@ func TestExportIdentifiesEachApprover(t *testing.T) {
 // The server's log records each export [L3].
 func TestExportsAreLogged(t *testing.T) {
 	s := newServer(t)
-	s.want(202, office, "POST /v1/approvals", deployment("d"))
+	s.want(202, portalToken, "POST /v1/approvals", deployment("d"))
 	for i := range 101 {
-		s.want(200, busy, "POST /v1/operations", under("key", fmt.Sprint(i), intent("x")))
+		s.want(200, noLimitToken, "POST /v1/operations", bodyFor("key", fmt.Sprint(i), intent("x")))
 	}
 	logged := 0
 	hasLogged := func(want ...string) {
@@ -167,9 +167,9 @@ func TestAuditLogPagesMatchItsExport(t *testing.T) {
 		{auditor, "until=" + times[1], "erase erase"},
 		{auditor, "tenant=b", "erase"},
 		{auditor, "tenant=", ""},
-		{limited, "", "erase"},
-		{limited, "tenant=b", ""},
-		{foreign, "", ""},
+		{scopedToken, "", "erase"},
+		{scopedToken, "tenant=b", ""},
+		{foreignToken, "", ""},
 	} {
 		var paged []string
 		for cursor, more := "", true; more; more = cursor != "" {
@@ -185,7 +185,7 @@ func TestAuditLogPagesMatchItsExport(t *testing.T) {
 				c.token, c.query, paged, exported, c.want)
 		}
 	}
-	if got := s.columns(limited, "GET /v1/admin-log.csv", "by", "at"); !slices.Equal(got,
+	if got := s.columns(scopedToken, "GET /v1/admin-log.csv", "by", "at"); !slices.Equal(got,
 		[]string{"'@nina|" + times[3]}) {
 		t.Errorf("the tenant a has the entries %q", got)
 	}

@@ -51,32 +51,32 @@ func TestHeldConnectionsDontBlockOtherClients(t *testing.T) {
 		s.dial(strings.Repeat(head("GET /openapi.yaml", "none", 0), 50)) // doesn't read the responses
 	}
 	var slow []net.Conn
-	body := head("POST /v1/operations", busy, 100) + `{"under"`
+	body := head("POST /v1/operations", noLimitToken, 100) + `{"under"`
 	for range 500 {
 		s.dial("")                                                             // idle
 		s.dial("GET /docs HTTP/1.1\r\nX-Long: " + strings.Repeat("x", 10_000)) // slow headers
 		slow = append(slow, s.dial(body), s.dial(body))
 	}
-	for late := time.Now().Add(time.Minute); s.call(busy, "GET /v1/operations", "").status != 429; {
+	for late := time.Now().Add(time.Minute); s.call(noLimitToken, "GET /v1/operations", "").status != 429; {
 		if time.Now().After(late) {
 			t.Fatal("no request gets 429")
 		}
 		slow = append(slow, s.dial(body)) // that request may have taken a slow request's concurrency slot
 	}
-	s.want(200, root, "POST /v1/operations", under("key", "k", intent("ok")))
+	s.want(200, root, "POST /v1/operations", bodyFor("key", "k", intent("ok")))
 	if n := used() - before; n > 100<<20 {
 		t.Errorf("2050 connections use %d MiB", n>>20)
 	}
 	for _, c := range slow {
 		_ = c.Close()
 	}
-	s.waitFor(200, busy, "GET /v1/operations")
+	s.waitFor(200, noLimitToken, "GET /v1/operations")
 }
 
 // Clients that send large bodies slowly don't use much memory, and others can still send theirs.
 func TestSlowLargeBodiesUseBoundedMemory(t *testing.T) {
 	s := newServer(t)
-	text := head("POST /v1/operations", busy, 200<<10) + strings.Repeat(" ", 199<<10)
+	text := head("POST /v1/operations", noLimitToken, 200<<10) + strings.Repeat(" ", 199<<10)
 	refused := make(chan int)
 	var slow []net.Conn
 	for range 30 {
@@ -95,7 +95,7 @@ func TestSlowLargeBodiesUseBoundedMemory(t *testing.T) {
 			t.Errorf("one too many gets the status %d", status)
 		}
 	}
-	s.want(200, root, "POST /v1/operations", under("key", "k", intent("ok")))
+	s.want(200, root, "POST /v1/operations", bodyFor("key", "k", intent("ok")))
 	for _, c := range slow {
 		_ = c.Close()
 	}
@@ -103,7 +103,7 @@ func TestSlowLargeBodiesUseBoundedMemory(t *testing.T) {
 		<-refused
 	}
 	for late := time.Now().Add(time.Minute); s.call(root, "POST /v1/operations",
-		under("key", "k", intent("ok"))+strings.Repeat(" ", 199<<10)).status != 200; {
+		bodyFor("key", "k", intent("ok"))+strings.Repeat(" ", 199<<10)).status != 200; {
 		if time.Now().After(late) {
 			t.Fatal("no large body is accepted afterwards")
 		}
@@ -153,7 +153,7 @@ func TestReadTimeoutDoesNotLimitTheResponse(t *testing.T) {
 	if err != nil || res.StatusCode != 400 {
 		t.Errorf("a slow body: got %v, %v, want 400", res, err)
 	}
-	id := s.want(202, root, "POST /v1/operations", under("key", "k", intent("lost"))).str("id")
+	id := s.want(202, root, "POST /v1/operations", bodyFor("key", "k", intent("lost"))).str("id")
 	begun := time.Now()
 	s.want(200, alice, "GET /v1/operations/"+id+"?wait=500ms", "")
 	if waited := time.Since(begun); waited < 500*time.Millisecond {

@@ -51,7 +51,7 @@ func sendGenerated(t *testing.T, seed uint64) {
 	started, revocations := map[string]bool{}, 0
 	for range 100 {
 		call, path, body, valid := g.request(t)
-		token := pick(g, root, root, root, root, root, alice, limited, foreign, keyed)
+		token := pick(g, root, root, root, root, root, alice, scopedToken, foreignToken, keyed)
 		r := s.call(token, path, body, g.headers...)
 		if r.status == 500 || r.status < 400 && !valid {
 			t.Errorf("%s %s: got %d %s; the document allows the request: %v", path, body, r.status, r.text, valid)

@@ -15,15 +15,15 @@ import (
 
 // requests returns one valid request for each call that needs a token.
 func (s *server) requests() map[string]string {
-	task := s.want(201, root, "POST /v1/tasks", under("key", uuid.NewString(), intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", uuid.NewString(), intent("x")))
 	id, token := task.str("operation.id"), `{"token":"`+task.str("task.token")+`"`
 	return map[string]string{
 		"POST /v1/grants":                             grant("t", "x"),
-		"POST /v1/revocations":                        under("grant", "t", `"reason":"r"`),
-		"POST /v1/operations":                         under("key", "k", intent("x")),
-		"POST /v1/status":                             under("key", "k", intent("x")),
-		"POST /v1/tasks":                              under("key", "k", intent("x")),
-		"POST /v1/tasks/reclaim":                      under("key", "k", intent("x")),
+		"POST /v1/revocations":                        bodyFor("grant", "t", `"reason":"r"`),
+		"POST /v1/operations":                         bodyFor("key", "k", intent("x")),
+		"POST /v1/status":                             bodyFor("key", "k", intent("x")),
+		"POST /v1/tasks":                              bodyFor("key", "k", intent("x")),
+		"POST /v1/tasks/reclaim":                      bodyFor("key", "k", intent("x")),
 		"POST /v1/tasks/recover":                      `{"kinds":["credit.create"],"limit":9,` + asAlice + `}`,
 		"POST /v1/tasks/" + id + "/start":             token + `}`,
 		"POST /v1/tasks/" + id + "/confirm":           token + `}`,
@@ -82,9 +82,9 @@ func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 	s := newServer(t)
 	withoutStore := []string{"POST /v1/exports", "GET /v1/kinds/credit.create"}
 	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), withoutStore...) {
-		r := s.call(hurried, call, "")
+		r := s.call(lowRateToken, call, "")
 		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed
-			r = s.call(hurried, call, "")
+			r = s.call(lowRateToken, call, "")
 		}
 		if r.status != 429 || r.header.Get("Retry-After") != "1" ||
 			r.header.Get("RateLimit-Policy") != `"requests";q=1;w=1` ||
@@ -99,7 +99,7 @@ func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 func TestRevocationsAreLimited(t *testing.T) {
 	s := newServer(t)
 	for range 1000 {
-		if r := s.call(root, "POST /v1/revocations", under("grant", "t", `"reason":"r"`)); r.status == 429 {
+		if r := s.call(root, "POST /v1/revocations", bodyFor("grant", "t", `"reason":"r"`)); r.status == 429 {
 			return
 		}
 	}
@@ -108,7 +108,7 @@ func TestRevocationsAreLimited(t *testing.T) {
 
 func TestResponseAndLogShareRequestID(t *testing.T) {
 	s := newServer(t)
-	lost := under("key", "k", intent("lost"))
+	lost := bodyFor("key", "k", intent("lost"))
 	for _, c := range []struct{ call, body string }{{"POST /v1/operations", `{}`}, {"POST /v1/operations", lost}} {
 		id := uuid.NewString()
 		if r := s.call(root, c.call, c.body, "X-Request-Id", id); r.header.Get("X-Request-Id") != id ||
@@ -128,7 +128,7 @@ func TestLargePagesEndEarly(t *testing.T) {
 	s := newServer(t)
 	const operations = 30
 	for i := range operations {
-		task := s.want(201, root, "POST /v1/tasks", under("key", fmt.Sprint("k-", i), intent("x")))
+		task := s.want(201, root, "POST /v1/tasks", bodyFor("key", fmt.Sprint("k-", i), intent("x")))
 		result := strings.Repeat("r", 60<<10)
 		s.want(200, root, "POST /v1/tasks/"+task.str("operation.id")+"/report",
 			`{"token":"`+task.str("task.token")+`","outcome":{"status":"succeeded","result":"`+result+`"}}`)
@@ -150,8 +150,8 @@ func TestLargePagesEndEarly(t *testing.T) {
 // TestTaskReportsHaveSeparateRateLimit: new requests that use up a credential's quota don't crowd out its reports [G2].
 func TestTaskReportsHaveSeparateRateLimit(t *testing.T) {
 	s := newServer(t)
-	task := s.want(201, hurried, "POST /v1/tasks", under("key", "k", intent("x")))
-	s.waitFor(429, hurried, "GET /v1/operations")
+	task := s.want(201, lowRateToken, "POST /v1/tasks", bodyFor("key", "k", intent("x")))
+	s.waitFor(429, lowRateToken, "GET /v1/operations")
 	report := `{"token":"` + task.str("task.token") + `","outcome":{"status":"succeeded"}}`
-	s.want(200, hurried, "POST /v1/tasks/"+task.str("operation.id")+"/report", report)
+	s.want(200, lowRateToken, "POST /v1/tasks/"+task.str("operation.id")+"/report", report)
 }

@@ -26,14 +26,14 @@ func testLongPollsLeaveRoomForActions(t *testing.T) {
 		{route: "GET /v1/operations/$ID?wait=$WAIT", status: 200},
 	} {
 		s := newServer(t)
-		s.want(202, office, "POST /v1/approvals", deployment("d"))
-		id := s.want(202, office, "POST /v1/operations", under("key", "k", intent("lost"))).str("id")
+		s.want(202, portalToken, "POST /v1/approvals", deployment("d"))
+		id := s.want(202, portalToken, "POST /v1/operations", bodyFor("key", "k", intent("lost"))).str("id")
 		ctx, cancel := context.WithCancel(t.Context())
 		send := func(wait string) *httptest.ResponseRecorder {
 			fill := strings.NewReplacer("$ID", id, "$WAIT", wait).Replace
 			method, path, _ := strings.Cut(fill(poll.route), " ")
 			r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(fill(poll.body)))
-			r.Header.Set("Authorization", "Bearer "+office)
+			r.Header.Set("Authorization", "Bearer "+portalToken)
 			if poll.body == "" {
 				r.Header.Set("Pawl-Principal", "alice")
 				r.Header.Set("Pawl-Tenant", "a")

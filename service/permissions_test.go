@@ -65,7 +65,7 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 func TestNamingAnotherCallerRequiresOnBehalf(t *testing.T) {
 	s := newServer(t)
 	mine := s.want(200, alice, "POST /v1/operations", `{"under":{"key":"k"},`+intent("ok")+`}`).str("id")
-	s.want(403, alice, "POST /v1/operations", under("key", "k", intent("ok")))
+	s.want(403, alice, "POST /v1/operations", bodyFor("key", "k", intent("ok")))
 	s.want(403, alice, "GET /v1/operations/"+mine, "", "Pawl-Principal", "alice")
 	s.want(400, root, "POST /v1/operations", `{"under":{"key":"k"},`+intent("ok")+`}`)
 	get := "GET /v1/operations/" + mine
@@ -74,7 +74,7 @@ func TestNamingAnotherCallerRequiresOnBehalf(t *testing.T) {
 	s.want(400, root, get, "", "Pawl-Tenant", "a")
 	s.want(404, alice, "GET /v1/operations/"+strings.ToUpper(mine), "")
 	s.want(200, root, "POST /v1/status", `{"under":{"key":"k"}}`, "Pawl-Principal", "alice", "Pawl-Tenant", "a")
-	s.want(400, root, "POST /v1/status", under("key", "k"), "Pawl-Principal", "alice", "Pawl-Tenant", "a")
+	s.want(400, root, "POST /v1/status", bodyFor("key", "k"), "Pawl-Principal", "alice", "Pawl-Tenant", "a")
 	none := s.want(404, root, "GET /v1/operations/"+uuid.NewString(), "", "Pawl-Principal", "alice", "Pawl-Tenant", "a")
 	for name, headers := range map[string][]string{
 		"C-B15 another tenant":      {"Pawl-Principal", "alice", "Pawl-Tenant", "b"},
@@ -104,39 +104,40 @@ func TestCase_CA27_Limits(t *testing.T) {
 		{"POST /v1/operations/ID/resolution", resolution},
 		{"GET /v1/operations/ID/history", ""},
 	} {
-		outside := s.want(404, limited, strings.Replace(c.call, "ID", id, 1), c.body)
-		absent := s.want(404, limited, strings.Replace(c.call, "ID", uuid.NewString(), 1), c.body)
+		outside := s.want(404, scopedToken, strings.Replace(c.call, "ID", id, 1), c.body)
+		absent := s.want(404, scopedToken, strings.Replace(c.call, "ID", uuid.NewString(), 1), c.body)
 		if outside.visible() != absent.visible() {
 			t.Errorf("%s: got %s, want the same as for an ID that never existed: %s", c.call, outside.text, absent.text)
 		}
 	}
 	for _, call := range []string{"POST /v1/operations", "POST /v1/tasks"} {
-		s.want(403, limited, call, bobs(`"under":{"key":"k"}`, intent("x")))
-		s.want(403, limited, call, bobs(`"under":{"grant":"t-1"}`))
-		s.want(403, limited, call, under("key", "k", `"intent":{"kind":"other","details":{}}`))
+		s.want(403, scopedToken, call, bobs(`"under":{"key":"k"}`, intent("x")))
+		s.want(403, scopedToken, call, bobs(`"under":{"grant":"t-1"}`))
+		s.want(403, scopedToken, call, bodyFor("key", "k", `"intent":{"kind":"other","details":{}}`))
 	}
-	s.want(404, limited, "POST /v1/status", bobs(`"under":{"key":"k"}`))
-	s.want(404, limited, "POST /v1/revocations", bobs(`"under":{"grant":"t-1"}`, `"reason":"r"`))
-	s.want(403, limited, "POST /v1/grants", strings.ReplaceAll(grant("t-2", "x"), `"tenant":"a"`, `"tenant":"b"`))
-	s.want(404, limited, "GET /v1/operations/"+id, "", "Pawl-Principal", "bob", "Pawl-Tenant", "b")
-	s.want(404, foreign,
-		"GET /v1/operations/"+s.want(200, root, "POST /v1/operations", under("grant", "t-3")).str("id")+"/history", "")
+	s.want(404, scopedToken, "POST /v1/status", bobs(`"under":{"key":"k"}`))
+	s.want(404, scopedToken, "POST /v1/revocations", bobs(`"under":{"grant":"t-1"}`, `"reason":"r"`))
+	s.want(403, scopedToken, "POST /v1/grants", strings.ReplaceAll(grant("t-2", "x"), `"tenant":"a"`, `"tenant":"b"`))
+	s.want(404, scopedToken, "GET /v1/operations/"+id, "", "Pawl-Principal", "bob", "Pawl-Tenant", "b")
+	s.want(404, foreignToken,
+		"GET /v1/operations/"+s.want(200, root, "POST /v1/operations", bodyFor("grant", "t-3")).str("id")+"/history",
+		"")
 	s.advance(1 << 40)
-	if r := s.want(200, limited, "POST /v1/tasks/recover",
+	if r := s.want(200, scopedToken, "POST /v1/tasks/recover",
 		`{"kinds":["credit.create"],"limit":9,`+asAlice+`}`); len(r.tasks()) > 0 {
 		t.Errorf("recovered another tenant's task: %s", r.text)
 	}
 	// The newest operations are outside the limits, and don't use up the page.
-	s.want(201, root, "POST /v1/tasks", under("key", "k", `"intent":{"kind":"other","details":{}}`))
+	s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", `"intent":{"kind":"other","details":{}}`))
 	s.want(201, root, "POST /v1/tasks", bobs(`"under":{"key":"k-2"}`, intent("x")))
-	if r := s.want(200, limited, "GET /v1/operations?limit=1", ""); !strings.Contains(r.text, "t-3") {
+	if r := s.want(200, scopedToken, "GET /v1/operations?limit=1", ""); !strings.Contains(r.text, "t-3") {
 		t.Errorf("the list of tenant a: %s", r.text)
 	}
 	if r := s.want(200, root,
 		"GET /v1/operations?kind=credit.create&status=admitted&stalled=1s&limit=1", ""); !strings.Contains(r.text, id) {
 		t.Errorf("an operator without limits doesn't see it: %s", r.text)
 	}
-	for token, want := range map[string]bool{root: true, limited: true, foreign: false} {
+	for token, want := range map[string]bool{root: true, scopedToken: true, foreignToken: false} {
 		if r := s.want(200, token,
 			"GET /v1/operations?grant=t-3&tenant=a", ""); strings.Contains(r.text, "t-3") != want {
 			t.Errorf("the operation by its grant's ID: %s", r.text)
@@ -149,16 +150,16 @@ func TestCase_CA27_Limits(t *testing.T) {
 func TestCase_CA27_Lists(t *testing.T) {
 	s := newServer(t)
 	for _, key := range []string{"k-1", "k-2"} {
-		s.want(201, root, "POST /v1/tasks", under("key", key, `"intent":{"kind":"other","details":{}}`))
+		s.want(201, root, "POST /v1/tasks", bodyFor("key", key, `"intent":{"kind":"other","details":{}}`))
 	}
 	for _, c := range []struct{ token, query string }{
-		{limited, "limit=1"}, {limited, "limit=1&kind=other"}, {limited, "limit=1&kind=other&kind=credit.create"}, {foreign, "limit=1"},
+		{scopedToken, "limit=1"}, {scopedToken, "limit=1&kind=other"}, {scopedToken, "limit=1&kind=other&kind=credit.create"}, {foreignToken, "limit=1"},
 	} {
 		if r := s.want(200, c.token, "GET /v1/operations?"+c.query, ""); r.text != `{"operations":[]}` {
 			t.Errorf("%s, %s: got %s", c.token, c.query, r.text)
 		}
 	}
-	s.want(400, limited, "GET /v1/operations?kind=%00", "")
+	s.want(400, scopedToken, "GET /v1/operations?kind=%00", "")
 	if r := s.want(200, keyed, "GET /v1/operations?limit=1&kind=other", ""); r.str("next") == "" {
 		t.Errorf("no next page: %s", r.text)
 	}
@@ -168,11 +169,11 @@ func TestCase_CA27_Lists(t *testing.T) {
 func TestCase_CA27_Used(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", grant("t-1", "ok"))
-	s.want(200, root, "POST /v1/operations", under("grant", "t-1"))
+	s.want(200, root, "POST /v1/operations", bodyFor("grant", "t-1"))
 	for _, call := range []string{"POST /v1/operations", "POST /v1/tasks", "POST /v1/status"} {
 		for _, intent := range []string{intent("ok"), `"intent":null`} {
-			used, none := s.call(foreign, call, under("grant", "t-1", intent)),
-				s.call(foreign, call, under("grant", "t-2", intent))
+			used, none := s.call(foreignToken, call, bodyFor("grant", "t-1", intent)),
+				s.call(foreignToken, call, bodyFor("grant", "t-2", intent))
 			if used.status < 400 || used.visible() != strings.ReplaceAll(none.visible(), "t-2", "t-1") {
 				t.Errorf("%s, %s: got %s, want the same as without the grant: %s", call, intent, used.text, none.text)
 			}
@@ -185,20 +186,20 @@ func TestLimits_Issuers(t *testing.T) {
 	s := newServer(t)
 	s.want(201, root, "POST /v1/grants", grant("t-1", "ok"))
 	for _, call := range []string{"POST /v1/operations", "POST /v1/tasks"} {
-		s.want(403, foreign, call, under("key", "k", intent("ok")))
-		s.want(403, foreign, call, under("grant", "t-1"))
-		s.want(403, keyed, call, under("grant", "t-1"))
+		s.want(403, foreignToken, call, bodyFor("key", "k", intent("ok")))
+		s.want(403, foreignToken, call, bodyFor("grant", "t-1"))
+		s.want(403, keyed, call, bodyFor("grant", "t-1"))
 	}
 	history := "GET /v1/operations/" +
-		s.want(200, keyed, "POST /v1/operations", under("key", "k", intent("ok"))).str("id") + "/history"
+		s.want(200, keyed, "POST /v1/operations", bodyFor("key", "k", intent("ok"))).str("id") + "/history"
 	s.want(200, keyed, history, "")
-	s.want(404, foreign, history, "")
+	s.want(404, foreignToken, history, "")
 }
 
 // Reporting an outcome requires the evidence permission or an owner's token.
 func TestCase_CE14_Evidence(t *testing.T) {
 	s := newServer(t)
-	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", intent("x")))
 	id := task.str("operation.id")
 	at := "POST /v1/operations/" + id
 	success := func(account string) string {
@@ -248,7 +249,7 @@ func TestCase_CE14_Evidence(t *testing.T) {
 // [M10, S1].
 func TestObservedCallerIsComparedButNotLeaked(t *testing.T) {
 	s := newServer(t)
-	id := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x"))).str("operation.id")
+	id := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", intent("x"))).str("operation.id")
 	observe := func(status int, caller string) string {
 		body := `{` + intent("x") + `,"for":` + caller +
 			`,"outcome":{"status":"succeeded","result":"cr_8"},"caller":{"principal":"billing"}}`
@@ -262,7 +263,7 @@ func TestObservedCallerIsComparedButNotLeaked(t *testing.T) {
 	if got := observe(200, `{"principal":"eve","scopes":[]}`); !strings.Contains(got, "conflict") {
 		t.Errorf("a success for another caller: %s", got)
 	}
-	mine := s.call(root, "POST /v1/status", under("key", "k")).text
+	mine := s.call(root, "POST /v1/status", bodyFor("key", "k")).text
 	if !strings.Contains(mine, "what differs: principal") ||
 		strings.Contains(mine, `eve\"`) || strings.Contains(mine, "cr_8") {
 		t.Errorf("the caller reads %s", mine)
@@ -282,12 +283,12 @@ func TestCase_CA27_Kinds(t *testing.T) {
 	s.want(201, root, "POST /v1/grants", other)
 	for _, state := range []string{"unused", "used"} {
 		for _, call := range []string{"POST /v1/operations", "POST /v1/tasks", "POST /v1/status"} {
-			hidden, none := s.call(limited, call, under("grant", "t-1", intent("x"))),
-				s.call(limited, call, under("grant", "t-2", intent("x")))
+			hidden, none := s.call(scopedToken, call, bodyFor("grant", "t-1", intent("x"))),
+				s.call(scopedToken, call, bodyFor("grant", "t-2", intent("x")))
 			if hidden.status < 400 || hidden.visible() != strings.ReplaceAll(none.visible(), "t-2", "t-1") {
 				t.Errorf("%s, %s: got %s, want the same as without the grant: %s", state, call, hidden.text, none.text)
 			}
 		}
-		s.call(root, "POST /v1/tasks", under("grant", "t-1"))
+		s.call(root, "POST /v1/tasks", bodyFor("grant", "t-1"))
 	}
 }

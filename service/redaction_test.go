@@ -32,16 +32,16 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 	s := newServer(t)
 	s.generated = true
 	mail := `"intent":{"kind":"mail.send","details":{}}`
-	task := s.want(201, busy, "POST /v1/tasks", under("key", "task", mail))
+	task := s.want(201, noLimitToken, "POST /v1/tasks", bodyFor("key", "task", mail))
 	id, token := task.str("operation.id"), `"token":"`+task.str("task.token")+`"`
 	success := `"outcome":{"status":"succeeded"}`
 	bodies := map[string]string{
 		"POST /v1/grants":                       grant("g", "ok"),
-		"POST /v1/revocations":                  under("grant", "g", `"reason":"a mistake"`),
-		"POST /v1/operations":                   under("key", "k", intent("ok")),
-		"POST /v1/status":                       under("key", "k"),
-		"POST /v1/tasks":                        under("key", "k", mail),
-		"POST /v1/tasks/reclaim":                under("key", "k", mail),
+		"POST /v1/revocations":                  bodyFor("grant", "g", `"reason":"a mistake"`),
+		"POST /v1/operations":                   bodyFor("key", "k", intent("ok")),
+		"POST /v1/status":                       bodyFor("key", "k"),
+		"POST /v1/tasks":                        bodyFor("key", "k", mail),
+		"POST /v1/tasks/reclaim":                bodyFor("key", "k", mail),
 		"POST /v1/tasks/recover":                `{"kinds":["mail.send"],"limit":1}`,
 		"POST /v1/tasks/{id}/start":             `{` + token + `}`,
 		"POST /v1/tasks/{id}/confirm":           `{` + token + `}`,
@@ -69,7 +69,7 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 			if strings.HasPrefix(route, "GET") {
 				headers = append(headers, "Pawl-Principal", "alice", "Pawl-Tenant", "a")
 			}
-			r := s.call(busy, strings.Replace(route, "{id}", id, 1), bodies[route], headers...)
+			r := s.call(noLimitToken, strings.Replace(route, "{id}", id, 1), bodies[route], headers...)
 			if r.status < 500 || strings.Contains(r.visible(), storeText) ||
 				!strings.Contains(r.str("detail"), request) {
 				t.Errorf("%s after %q: got %d %s", route, fault, r.status, r.text)
@@ -118,7 +118,7 @@ func TestPendingHidesStoreText(t *testing.T) {
 	s := newServer(t)
 	fault := storeErrors()[2]
 	s.duringCall.Store(new(func() { s.fault.Store(&fault) }))
-	r := s.want(202, busy, "POST /v1/operations", under("key", "k", intent("ok")))
+	r := s.want(202, noLimitToken, "POST /v1/operations", bodyFor("key", "k", intent("ok")))
 	if strings.Contains(r.visible(), storeText) {
 		t.Errorf("got %s", r.text)
 	}

@@ -26,54 +26,54 @@ func TestGrantsCanBeIssuedUsedAndRevoked(t *testing.T) {
 	}
 	s.want(200, root, issue, grant("t-1", "ok"))
 	s.want(422, root, issue, grant("t-1", "other"))
-	first := s.want(200, root, execute, under("grant", "t-1"))
+	first := s.want(200, root, execute, bodyFor("grant", "t-1"))
 	if first.str("status") != "succeeded" || first.str("result") != "cr_secret_250.00" || first.str("id") == "" {
 		t.Errorf("execute: %s", first.text)
 	}
-	if again := s.want(200, root, execute, under("grant", "t-1")); again.text != first.text {
+	if again := s.want(200, root, execute, bodyFor("grant", "t-1")); again.text != first.text {
 		t.Errorf("the repeated request got %s, want %s", again.text, first.text)
 	}
-	s.want(200, root, "POST /v1/status", under("grant", "t-1"))
+	s.want(200, root, "POST /v1/status", bodyFor("grant", "t-1"))
 	if err := admin.Erase(t.Context(), s.store, first.str("id")); err != nil {
 		t.Fatal(err)
 	}
 	s.want(200, root, issue, grant("t-1", "ok"))
-	s.want(422, root, "POST /v1/status", under("grant", "t-1", intent("other")))
-	revocation := func(name string) string { return under("grant", name, `"reason":"not wanted"`) }
+	s.want(422, root, "POST /v1/status", bodyFor("grant", "t-1", intent("other")))
+	revocation := func(name string) string { return bodyFor("grant", name, `"reason":"not wanted"`) }
 	s.want(409, root, revoke, revocation("t-1"))
 	s.want(404, root, revoke, revocation("t-2"))
-	s.want(400, root, revoke, under("grant", "t-1"))
+	s.want(400, root, revoke, bodyFor("grant", "t-1"))
 	s.want(201, root, issue, grant("t-2", "ok"))
 	s.want(200, root, revoke, revocation("t-2"))
 	s.want(200, root, revoke, revocation("t-2"))
-	s.want(409, root, execute, under("grant", "t-2"))
+	s.want(409, root, execute, bodyFor("grant", "t-2"))
 	s.want(409, root, issue, grant("t-2", "ok"))
-	if r := s.want(200, root, "POST /v1/status", under("grant", "t-2")); r.str("status") != "revoked" {
+	if r := s.want(200, root, "POST /v1/status", bodyFor("grant", "t-2")); r.str("status") != "revoked" {
 		t.Errorf("status of a revoked grant: %s", r.text)
 	}
 	s.want(201, root, issue, grant("t-3", "ok"))
 	s.advance(time.Hour)
-	s.want(410, root, execute, under("grant", "t-3"))
-	s.want(410, root, "POST /v1/tasks", under("grant", "t-3"))
+	s.want(410, root, execute, bodyFor("grant", "t-3"))
+	s.want(410, root, "POST /v1/tasks", bodyFor("grant", "t-3"))
 	signed := s.want(201, root, issue, strings.Replace(grant("t-4", "ok"), `{`, `{"signed":true,"lifetime":"1h",`, 1))
-	s.want(200, root, execute, under("token", signed.str("token")))
+	s.want(200, root, execute, bodyFor("token", signed.str("token")))
 	s.want(404, root, revoke, revocation("eyJ-a-token-in-the-wrong-place"))
-	s.want(409, root, revoke, under("token", signed.str("token"), `"reason":"too late"`))
+	s.want(409, root, revoke, bodyFor("token", signed.str("token"), `"reason":"too late"`))
 }
 
 func TestExecuteReportsEachOutcome(t *testing.T) {
 	s := newServer(t)
 	const execute = "POST /v1/operations"
-	s.want(200, root, execute, under("key", "k-1", intent("ok")))
-	s.want(422, root, execute, under("key", "k-1", intent("other")))
-	s.want(400, root, execute, under("key", "k-1"))
-	s.want(403, root, execute, under("key", "k-2", `"intent":{"kind":"unknown","details":{}}`))
-	failed := s.want(424, root, execute, under("key", "k-3", intent("declined")))
+	s.want(200, root, execute, bodyFor("key", "k-1", intent("ok")))
+	s.want(422, root, execute, bodyFor("key", "k-1", intent("other")))
+	s.want(400, root, execute, bodyFor("key", "k-1"))
+	s.want(403, root, execute, bodyFor("key", "k-2", `"intent":{"kind":"unknown","details":{}}`))
+	failed := s.want(424, root, execute, bodyFor("key", "k-3", intent("declined")))
 	if failed.str("operation.reason") != "no such account" || failed.str("type") != "/problems/failed" ||
 		failed.header.Get("Content-Type") != "application/problem+json" {
 		t.Errorf("failed: %s", failed.text)
 	}
-	pending := s.want(202, root, execute, under("key", "k-4", intent("lost")))
+	pending := s.want(202, root, execute, bodyFor("key", "k-4", intent("lost")))
 	base := &url.URL{Path: "/v1/operations"}
 	where, err := base.Parse(pending.header.Get("Location"))
 	if err != nil || pending.header.Get("Retry-After") != "1" || pending.str("status") != "unknown" {
@@ -82,16 +82,16 @@ func TestExecuteReportsEachOutcome(t *testing.T) {
 	for _, get := range []string{where.Path, "/v1/operations/" + failed.str("operation.id")} {
 		s.want(200, alice, "GET "+get, "")
 	}
-	s.want(404, root, "POST /v1/status", under("key", "k-5"))
+	s.want(404, root, "POST /v1/status", bodyFor("key", "k-5"))
 }
 
 func TestLongPollEndsOnOutcomeShutdownOrDisconnect(t *testing.T) {
 	s := newServer(t)
 	executed := make(chan response, 1)
-	go func() { executed <- s.call(root, "POST /v1/operations", under("key", "k", intent("slow"))) }()
+	go func() { executed <- s.call(root, "POST /v1/operations", bodyFor("key", "k", intent("slow"))) }()
 	var id string
 	for id == "" {
-		id = s.call(root, "POST /v1/status", under("key", "k")).str("id")
+		id = s.call(root, "POST /v1/status", bodyFor("key", "k")).str("id")
 	}
 	polled := make(chan response, 1)
 	poll := func() { polled <- s.call(alice, "GET /v1/operations/"+id+"?wait=1m", "") }
@@ -103,7 +103,7 @@ func TestLongPollEndsOnOutcomeShutdownOrDisconnect(t *testing.T) {
 	if r := <-executed; r.status != 200 {
 		t.Errorf("execute: %d %s", r.status, r.text)
 	}
-	id = s.want(202, root, "POST /v1/operations", under("key", "k-2", intent("lost"))).str("id")
+	id = s.want(202, root, "POST /v1/operations", bodyFor("key", "k-2", intent("lost"))).str("id")
 	leaving, leave := context.WithCancel(t.Context())
 	req := httptest.NewRequestWithContext(leaving, "GET", "/v1/operations/"+id+"?wait=1m", nil)
 	req.Header.Set("Authorization", "Bearer "+alice)
@@ -161,7 +161,7 @@ func TestExecuteRespondsBeforeSlowCallEnds(t *testing.T) {
 		}
 		defer api.Stop()
 		r, w := httptest.NewRequest("POST", "/v1/operations",
-			strings.NewReader(under("key", "k", intent("x")))), httptest.NewRecorder()
+			strings.NewReader(bodyFor("key", "k", intent("x")))), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+root)
 		start := time.Now()
 		api.ServeHTTP(w, r)
@@ -174,7 +174,7 @@ func TestExecuteRespondsBeforeSlowCallEnds(t *testing.T) {
 // TestStrictBodies: what is invalid is 400, and nothing is written [A9].
 func TestStrictBodies(t *testing.T) {
 	s := newServer(t)
-	good := under("key", "k", intent("ok"))
+	good := bodyFor("key", "k", intent("ok"))
 	for name, change := range map[string][2]string{
 		"C-B5 NUL":                 {`"alice"`, `"ali\u0000ce"`},
 		"C-B5 control character":   {`"alice"`, `"ali\u0007ce"`},

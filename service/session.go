@@ -8,11 +8,11 @@ import (
 )
 
 // A sharedBackend gives the console an API's authentication, rate limits, and store access. API embeds it as a
-// core.Sealed value, which only Pawl's own packages can unwrap, so it isn't part of the public interface.
-type sharedBackend = core.Sealed[access.ConsoleBackend[Credential]]
+// core.Opaque value, which only Pawl's own packages can unwrap, so it isn't part of the public interface.
+type sharedBackend = core.Opaque[access.ConsoleBackend[Credential]]
 
 func (a *API) newSharedBackend() sharedBackend {
-	return core.Seal(access.ConsoleBackend[Credential]{
+	return core.Wrap(access.ConsoleBackend[Credential]{
 		Gates:        a.gates,
 		Log:          a.log,
 		Authenticate: a.authenticate,

@@ -72,7 +72,7 @@ func TestTaskIsAdmittedRecoveredAndReported(t *testing.T) {
 
 func TestPermitCanBeRequestedAfterAdmission(t *testing.T) {
 	s := newServer(t)
-	r := s.want(201, root, "POST /v1/tasks", under("key", "k", `"start":false`, intent("x")))
+	r := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", `"start":false`, intent("x")))
 	if r.get("task.call_within_ms") != nil {
 		t.Errorf("got a permission without asking: %s", r.text)
 	}
@@ -96,7 +96,7 @@ func TestPermitCanBeRequestedAfterAdmission(t *testing.T) {
 // A call permit renews the lease, so that the whole call fits [G1]. It never extends past the call window.
 func TestLatePermitRenewsLease(t *testing.T) {
 	s := newServer(t)
-	task := s.want(201, root, "POST /v1/tasks", under("key", "k", `"start":false`, intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", `"start":false`, intent("x")))
 	at, token := "POST /v1/tasks/"+task.str("operation.id"), `{"token":"`+task.str("task.token")+`"}`
 	s.advance(30 * time.Second)
 	started := s.want(200, root, at+"/start", token)
@@ -119,7 +119,7 @@ func TestLatePermitRenewsLease(t *testing.T) {
 	}
 	s.want(200, root, at+"/report", strings.TrimSuffix(token, "}")+`,"outcome":{"status":"not_sent"}}`)
 	s.advance(time.Minute)
-	recovered := s.want(200, busy, "POST /v1/tasks/recover",
+	recovered := s.want(200, noLimitToken, "POST /v1/tasks/recover",
 		`{"kinds":["credit.create"],"limit":9}`).tasks() // under its own name
 	if len(recovered) != 1 || recovered[0].get("task.may_have_been_called") != false ||
 		recovered[0].get("task.overdue") != true {
@@ -130,7 +130,7 @@ func TestLatePermitRenewsLease(t *testing.T) {
 // Only a retry of the same attempt gets the task again, and without a call permit [G3].
 func TestOnlySameAttemptGetsTaskAgain(t *testing.T) {
 	s := newServer(t)
-	body, attempt := under("key", "k", intent("x")), uuid.NewString()
+	body, attempt := bodyFor("key", "k", intent("x")), uuid.NewString()
 	first := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
 	again := s.call(root, "POST /v1/tasks", body, "Pawl-Attempt", attempt)
 	if again.status != 201 || again.str("task.token") != first.str("task.token") ||
@@ -156,7 +156,7 @@ func TestOnlySameAttemptGetsTaskAgain(t *testing.T) {
 func TestReclaimTask(t *testing.T) {
 	s := newServer(t)
 	for _, start := range []string{"true", "false"} {
-		body, attempt := under("key", start, `"start":`+start, intent("x")), uuid.NewString()
+		body, attempt := bodyFor("key", start, `"start":`+start, intent("x")), uuid.NewString()
 		reclaim := func(attempt string, want int) response {
 			t.Helper()
 			r := s.call(root, "POST /v1/tasks/reclaim", body, "Pawl-Attempt", attempt)
@@ -174,14 +174,14 @@ func TestReclaimTask(t *testing.T) {
 		}
 		reclaim(uuid.NewString(), 409)
 		reclaim("", 400)
-		s.want(422, root, "POST /v1/tasks/reclaim", under("key", start, intent("other")))
+		s.want(422, root, "POST /v1/tasks/reclaim", bodyFor("key", start, intent("other")))
 	}
 }
 
 func TestWaitingTasks(t *testing.T) { // [G5]
 	s := newServer(t)
-	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
-	s.want(201, root, "POST /v1/tasks", under("key", "open", intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", intent("x")))
+	s.want(201, root, "POST /v1/tasks", bodyFor("key", "open", intent("x")))
 	id := task.str("operation.id")
 	s.want(200, root, "POST /v1/tasks/"+id+"/report",
 		`{"token":"`+task.str("task.token")+`","outcome":{"status":"needs_reconciliation"}}`)
@@ -201,17 +201,17 @@ func TestWaitingTasks(t *testing.T) { // [G5]
 func TestTaskFailsIfNotStartedInCallWindow(t *testing.T) {
 	s := newServer(t)
 	for _, key := range []string{"k", "k-2"} {
-		s.want(201, root, "POST /v1/tasks", under("key", key, `"start":false`, intent("x")))
+		s.want(201, root, "POST /v1/tasks", bodyFor("key", key, `"start":false`, intent("x")))
 	}
 	s.advance(30 * time.Hour)
 	if r := s.want(409, root, "POST /v1/tasks",
-		under("key", "k-2", intent("x"))); r.str("type") != "/problems/not-the-owner" {
+		bodyFor("key", "k-2", intent("x"))); r.str("type") != "/problems/not-the-owner" {
 		t.Errorf("the request again: %s", r.text)
 	}
 	task := s.want(200, root, "POST /v1/tasks/recover",
 		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()[0]
 	s.want(409, root, "POST /v1/tasks/"+task.str("operation.id")+"/start", `{"token":"`+task.str("task.token")+`"}`)
-	if r := s.want(200, root, "POST /v1/status", under("key", "k")); r.str("status") != "failed" ||
+	if r := s.want(200, root, "POST /v1/status", bodyFor("key", "k")); r.str("status") != "failed" ||
 		!strings.Contains(r.str("reason"), "never started") {
 		t.Errorf("afterwards: %s", r.text)
 	}
@@ -220,7 +220,7 @@ func TestTaskFailsIfNotStartedInCallWindow(t *testing.T) {
 // A worker that can't determine the outcome escalates the operation to an operator.
 func TestWorkerCanEscalateTask(t *testing.T) {
 	s := newServer(t)
-	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x")))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", intent("x")))
 	at, token := "POST /v1/tasks/"+task.str("operation.id")+"/report",
 		`{"token":"`+task.str("task.token")+`","outcome":`
 	for range 2 { // also if the first response was lost
@@ -242,7 +242,7 @@ func TestWorkerCanEscalateTask(t *testing.T) {
 // If the kind's provider deduplicates by idempotency key, a call can be retried. The kind's call timeout applies.
 func TestTaskUsesItsKindsTimings(t *testing.T) {
 	s := newServer(t)
-	r := s.want(201, root, "POST /v1/tasks", under("key", "k", `"intent":{"kind":"mail.send","details":{}}`))
+	r := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", `"intent":{"kind":"mail.send","details":{}}`))
 	if within := r.get("task.finish_within_ms").(float64); within < 60_000 {
 		t.Errorf("the call must end within %v ms, and may take a minute", within)
 	}
@@ -256,21 +256,21 @@ func TestKindSettingsMatchItsTasks(t *testing.T) {
 	s := newServer(t)
 	for kind, idempotent := range map[string]bool{"mail.send": true, "unconfigured": false} {
 		settings := s.want(200, alice, "GET /v1/kinds/"+kind, "")
-		task := s.want(201, root, "POST /v1/tasks", under("key", kind, `"intent":{"kind":"`+kind+`","details":{}}`))
+		task := s.want(201, root, "POST /v1/tasks", bodyFor("key", kind, `"intent":{"kind":"`+kind+`","details":{}}`))
 		if settings.get("finish_within_ms") != task.get("task.finish_within_ms") ||
 			settings.get("idempotent") != idempotent {
 			t.Errorf("%s has the settings %s, and the task %s", kind, settings.text, task.text)
 		}
 	}
-	s.want(403, limited, "GET /v1/kinds/mail.send", "")
+	s.want(403, scopedToken, "GET /v1/kinds/mail.send", "")
 	s.want(400, alice, "GET /v1/kinds/not%20a%20kind", "")
 }
 
 // Only the current owner's token can start a call.
 func TestCase_CA21_OwnerTokens(t *testing.T) {
 	s := newServer(t)
-	mine := s.want(201, root, "POST /v1/tasks", under("key", "k-1", `"start":false`, intent("x")))
-	other := s.want(201, root, "POST /v1/tasks", under("key", "k-2", `"start":false`, intent("x")))
+	mine := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k-1", `"start":false`, intent("x")))
+	other := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k-2", `"start":false`, intent("x")))
 	s.advance(time.Minute)
 	now := s.want(200, root, "POST /v1/tasks/recover",
 		`{"kinds":["credit.create"],"limit":9,"caller":{"principal":"worker"}}`).tasks()
@@ -298,7 +298,7 @@ func TestCase_CA21_OwnerTokens(t *testing.T) {
 
 func TestTaskStatusReportsThePermit(t *testing.T) { // [C3]
 	s := newServer(t)
-	task := s.want(201, root, "POST /v1/tasks", under("key", "k", intent("x"), `"start":false`))
+	task := s.want(201, root, "POST /v1/tasks", bodyFor("key", "k", intent("x"), `"start":false`))
 	at, token := "POST /v1/tasks/"+task.str("operation.id"), `{"token":"`+task.str("task.token")+`"}`
 	s.want(404, root, "POST /v1/tasks/"+uuid.NewString()+"/status", token)
 	if r := s.want(200, root, at+"/status", token); r.get("has_permit") != false {

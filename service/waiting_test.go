@@ -31,7 +31,7 @@ type watchedStore struct {
 	failing, hangs, lies atomic.Bool
 }
 
-func (s *watchedStore) trouble(ctx context.Context) error {
+func (s *watchedStore) injectFault(ctx context.Context) error {
 	if s.hangs.Load() {
 		<-ctx.Done()
 	}
@@ -43,7 +43,7 @@ func (s *watchedStore) trouble(ctx context.Context) error {
 
 func (s *watchedStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
 	s.reads.Add(1)
-	if err := s.trouble(ctx); err != nil {
+	if err := s.injectFault(ctx); err != nil {
 		return driver.Known{}, err
 	}
 	return s.Store.Find(ctx, id)
@@ -55,7 +55,7 @@ func (s watchingStore) Progress(
 	ctx context.Context, ids []driver.OperationID,
 ) (map[driver.OperationID]driver.Progress, error) {
 	s.polls.Add(1)
-	if err := s.trouble(ctx); err != nil || s.lies.Load() {
+	if err := s.injectFault(ctx); err != nil || s.lies.Load() {
 		return nil, err
 	}
 	return s.Store.(driver.Watcher).Progress(ctx, ids)
@@ -72,8 +72,8 @@ func (carrier) Perform(context.Context, pawl.Call[shipment]) (pawl.Outcome, erro
 	return pawl.Outcome{}, errors.New("no response")
 }
 
-// waitingRoom is an instance on which callers wait, and another one that only shares its store.
-type waitingRoom struct {
+// pollFixture is an instance on which callers wait, and another one that only shares its store.
+type pollFixture struct {
 	*testing.T
 	store           *watchedStore
 	gate, otherGate *pawl.Gate
@@ -87,10 +87,10 @@ var (
 	answerer = pawl.Caller{Principal: "bob"}
 )
 
-func newWaitingRoom(t *testing.T, watcher bool, people int) *waitingRoom {
+func newPollFixture(t *testing.T, watcher bool, people int) *pollFixture {
 	quiet := slog.New(slog.DiscardHandler)
 	memory, err := memstore.New(nil)
-	w := &waitingRoom{T: t, store: &watchedStore{Store: memory, Approver: memory}}
+	w := &pollFixture{T: t, store: &watchedStore{Store: memory, Approver: memory}}
 	must.Succeed(w, err)
 	open := func(s driver.Store) (*pawl.Gate, *approvals.Desk) {
 		gate, err := pawl.New(t.Context(), s, &pawl.Config{Passive: true, Logger: quiet}, pawl.Handle(carrier{}))
@@ -126,12 +126,12 @@ func runOf(n int) pawl.Request {
 	return pawl.Request{Under: pawl.Grant{ID: requestFor(n, 0).ID}, Caller: asker}
 }
 
-func (w *waitingRoom) ask(n int) string {
+func (w *pollFixture) ask(n int) string {
 	_, _ = w.otherDesk.Ask(w.Context(), requestFor(n, 0))
 	return requestFor(n, 0).ID
 }
 
-func (w *waitingRoom) approve(at *approvals.Desk, n int) {
+func (w *pollFixture) approve(at *approvals.Desk, n int) {
 	r, err := at.Get(w.Context(), answerer, requestFor(n, 0).ID)
 	must.Succeed(w, err)
 	_, err = at.Approve(w.Context(), answerer, r.Seen, "")
@@ -139,14 +139,14 @@ func (w *waitingRoom) approve(at *approvals.Desk, n int) {
 }
 
 // start leaves an operation without an outcome.
-func (w *waitingRoom) start(n int) string {
+func (w *pollFixture) start(n int) string {
 	w.ask(n)
 	w.approve(w.otherDesk, n)
 	op, _ := w.otherGate.Execute(w.Context(), runOf(n))
 	return op.ID
 }
 
-func (w *waitingRoom) settle(n int) {
+func (w *pollFixture) settle(n int) {
 	op, _ := w.otherGate.Status(w.Context(), runOf(n))
 	err := w.otherGate.Observe(w.Context(), pawl.Observation{
 		OperationID: op.ID, Intent: shipment{n}, Outcome: pawl.Succeeded("sent"), Source: "carrier",
@@ -154,7 +154,7 @@ func (w *waitingRoom) settle(n int) {
 	must.Succeed(w, err)
 }
 
-func (w *waitingRoom) get(path string, wait time.Duration) (body approvals.Review) {
+func (w *pollFixture) get(path string, wait time.Duration) (body approvals.Review) {
 	r := httptest.NewRequest("GET", fmt.Sprint("/v1/", path, "?wait=", wait.Seconds(), "s"), nil)
 	r.Header.Set("Authorization", "Bearer token-0123456789abcdef")
 	response := httptest.NewRecorder()
@@ -163,45 +163,45 @@ func (w *waitingRoom) get(path string, wait time.Duration) (body approvals.Revie
 	return body
 }
 
-// wayToWait waits for the action n, and reports whether it saw the end.
-type wayToWait struct {
-	prepare func(w *waitingRoom, n int) string
-	wait    func(w *waitingRoom, n int, id string, limit time.Duration) bool
-	end     func(w *waitingRoom, n int)
+// waitMethod waits for the action n, and reports whether it saw the end.
+type waitMethod struct {
+	prepare func(w *pollFixture, n int) string
+	wait    func(w *pollFixture, n int, id string, limit time.Duration) bool
+	end     func(w *pollFixture, n int)
 }
 
-func eachWayToWait(t *testing.T, test func(t *testing.T, way wayToWait)) {
-	approve := func(w *waitingRoom, n int) { w.approve(w.otherDesk, n) }
-	for name, way := range map[string]wayToWait{
-		"Ask": {prepare: (*waitingRoom).ask, end: approve, wait: func(
-			w *waitingRoom, n int, _ string, limit time.Duration,
+func eachWaitMethod(t *testing.T, test func(t *testing.T, way waitMethod)) {
+	approve := func(w *pollFixture, n int) { w.approve(w.otherDesk, n) }
+	for name, way := range map[string]waitMethod{
+		"Ask": {prepare: (*pollFixture).ask, end: approve, wait: func(
+			w *pollFixture, n int, _ string, limit time.Duration,
 		) bool {
 			_, err := w.desk.Ask(w.Context(), requestFor(n, limit))
 			return err == nil
 		}},
-		"GET of a request": {prepare: (*waitingRoom).ask, end: approve, wait: func(
-			w *waitingRoom, _ int, id string, limit time.Duration,
+		"GET of a request": {prepare: (*pollFixture).ask, end: approve, wait: func(
+			w *pollFixture, _ int, id string, limit time.Duration,
 		) bool {
 			return w.get("approvals/"+id, limit).Status == "approved"
 		}},
-		"a held tool call": {prepare: (*waitingRoom).ask, end: approve, wait: func(
-			w *waitingRoom, _ int, id string, limit time.Duration,
+		"a held tool call": {prepare: (*pollFixture).ask, end: approve, wait: func(
+			w *pollFixture, _ int, id string, limit time.Duration,
 		) bool {
 			r, _ := w.tools.(interface {
 				AwaitReview(context.Context, string, *api.Caller, time.Duration) (approvals.Review, error)
 			}).AwaitReview(w.Context(), id, nil, limit)
 			return r.Status == "approved"
 		}},
-		"Wait": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(
-			w *waitingRoom, n int, _ string, limit time.Duration,
+		"Wait": {prepare: (*pollFixture).start, end: (*pollFixture).settle, wait: func(
+			w *pollFixture, n int, _ string, limit time.Duration,
 		) bool {
 			ctx, cancel := context.WithTimeout(w.Context(), limit)
 			defer cancel()
 			_, err := w.gate.Wait(ctx, runOf(n))
 			return err == nil
 		}},
-		"GET of an operation": {prepare: (*waitingRoom).start, end: (*waitingRoom).settle, wait: func(
-			w *waitingRoom, _ int, id string, limit time.Duration,
+		"GET of an operation": {prepare: (*pollFixture).start, end: (*pollFixture).settle, wait: func(
+			w *pollFixture, _ int, id string, limit time.Duration,
 		) bool {
 			return w.get("operations/"+id, limit).Status == "succeeded"
 		}},
@@ -216,7 +216,7 @@ type waiterGroup struct {
 	returned, sawEnd atomic.Int64
 }
 
-func (w *waitingRoom) fill(way wayToWait, callers int) *waiterGroup {
+func (w *pollFixture) fill(way waitMethod, callers int) *waiterGroup {
 	c := &waiterGroup{}
 	for n := range callers {
 		id := way.prepare(w, n)
@@ -232,7 +232,7 @@ func (w *waitingRoom) fill(way wayToWait, callers int) *waiterGroup {
 }
 
 // during returns the number of reads and polls in a period.
-func (w *waitingRoom) during(d time.Duration) (reads, polls int64) {
+func (w *pollFixture) during(d time.Duration) (reads, polls int64) {
 	w.store.reads.Store(0)
 	w.store.polls.Store(0)
 	time.Sleep(d)
@@ -241,8 +241,8 @@ func (w *waitingRoom) during(d time.Duration) (reads, polls int64) {
 }
 
 func TestWaitersShareTheirReads(t *testing.T) {
-	eachWayToWait(t, func(t *testing.T, way wayToWait) {
-		w := newWaitingRoom(t, true, 1)
+	eachWaitMethod(t, func(t *testing.T, way waitMethod) {
+		w := newPollFixture(t, true, 1)
 		c := w.fill(way, 50)
 		if reads, polls := w.during(10 * time.Second); reads > 0 || polls > 45 {
 			t.Errorf("%d reads and %d polls in 10 s", reads, polls)
@@ -260,8 +260,8 @@ func TestWaitersShareTheirReads(t *testing.T) {
 }
 
 func TestWaitersPollStoreWithoutWatcher(t *testing.T) {
-	eachWayToWait(t, func(t *testing.T, way wayToWait) {
-		w := newWaitingRoom(t, false, 1)
+	eachWaitMethod(t, func(t *testing.T, way waitMethod) {
+		w := newPollFixture(t, false, 1)
 		c := w.fill(way, 1)
 		if reads, _ := w.during(10 * time.Second); reads > 15 {
 			t.Errorf("%d reads in 10 s", reads)
@@ -278,9 +278,9 @@ func TestWaitersPollStoreWithoutWatcher(t *testing.T) {
 func TestWaitersOnABrokenStore(t *testing.T) {
 	for _, trouble := range []string{"fails", "hangs", "lies"} {
 		t.Run(trouble, func(t *testing.T) {
-			eachWayToWait(t, func(t *testing.T, way wayToWait) {
+			eachWaitMethod(t, func(t *testing.T, way waitMethod) {
 				const callers = 3
-				w := newWaitingRoom(t, true, 1)
+				w := newPollFixture(t, true, 1)
 				c := w.fill(way, callers)
 				w.store.failing.Store(trouble == "fails")
 				w.store.hangs.Store(trouble == "hangs")
@@ -304,7 +304,7 @@ func TestWaitersOnABrokenStore(t *testing.T) {
 
 func TestRequesterKeepsWaitingThroughOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWaitingRoom(t, true, 1)
+		w := newPollFixture(t, true, 1)
 		var err error
 		var asking sync.WaitGroup
 		asking.Go(func() { _, err = w.desk.Ask(t.Context(), requestFor(1, time.Minute)) })
@@ -320,7 +320,7 @@ func TestRequesterKeepsWaitingThroughOutage(t *testing.T) {
 
 func TestInProcessApprovalNeedsNoPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWaitingRoom(t, true, 1)
+		w := newPollFixture(t, true, 1)
 		var asking sync.WaitGroup
 		for range 2 {
 			asking.Go(func() {
@@ -341,7 +341,7 @@ func TestInProcessApprovalNeedsNoPoll(t *testing.T) {
 func TestLongPollEndsWithTheAnswersSoFar(t *testing.T) {
 	for _, wait := range []time.Duration{time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWaitingRoom(t, true, 2)
+			w := newPollFixture(t, true, 2)
 			id := w.ask(1)
 			var r approvals.Review
 			var polling sync.WaitGroup
@@ -357,8 +357,8 @@ func TestLongPollEndsWithTheAnswersSoFar(t *testing.T) {
 }
 
 func TestCloseEndsEachWait(t *testing.T) {
-	eachWayToWait(t, func(t *testing.T, way wayToWait) {
-		w := newWaitingRoom(t, true, 1)
+	eachWaitMethod(t, func(t *testing.T, way waitMethod) {
+		w := newPollFixture(t, true, 1)
 		c := w.fill(way, 2)
 		w.store.hangs.Store(true)
 		time.Sleep(time.Second)

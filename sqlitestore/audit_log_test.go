@@ -41,8 +41,8 @@ func TestChangeFailsIfItsAuditEntryFails(t *testing.T) { // [L1]
 	s := openStore(t, path, nil, hooks{})
 	prepareChanges(t, s)
 	execute(t, path, "CREATE TRIGGER no BEFORE INSERT ON pawl_admin_log BEGIN SELECT RAISE(ABORT, 'no'); END")
-	if errs := changeAll(t, s); slices.Contains(errs, nil) || number(t, path, countChanges) != 0 {
-		t.Errorf("%d changes took effect, and the errors are %v", number(t, path, countChanges), errs)
+	if errs := changeAll(t, s); slices.Contains(errs, nil) || queryInt(t, path, countChanges) != 0 {
+		t.Errorf("%d changes took effect, and the errors are %v", queryInt(t, path, countChanges), errs)
 	}
 }
 
@@ -53,8 +53,8 @@ func TestMissingAuditLogTableOnlyWarns(t *testing.T) {
 	s := openStore(t, path, &o, hooks{})
 	prepareChanges(t, s)
 	execute(t, path, "DROP TABLE pawl_admin_log")
-	if err := errors.Join(changeAll(t, s)...); err != nil || number(t, path, countChanges) != 3 {
-		t.Errorf("without the table, %d changes took effect, error = %v", number(t, path, countChanges), err)
+	if err := errors.Join(changeAll(t, s)...); err != nil || queryInt(t, path, countChanges) != 3 {
+		t.Errorf("without the table, %d changes took effect, error = %v", queryInt(t, path, countChanges), err)
 	}
 	o.AdoptTimings, o.Timings = true, timings.Timings{PurgeMargin: time.Minute}
 	openStore(t, path, &o, hooks{})

@@ -60,10 +60,10 @@ func quotasCapability() capability {
 }
 
 //go:embed capabilities/audit_log.sql
-var adminLogSchema string
+var auditLogSchema string
 
 func adminLogCapability() capability {
-	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: adminLogSchema}
+	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: auditLogSchema}
 }
 
 //go:embed capabilities/retention.sql

@@ -19,8 +19,8 @@ func laterVersion() hooks {
 	}}}
 }
 
-// migrated migrates a store and opens it.
-func migrated(t *testing.T, path string, h hooks) *Store {
+// openMigrated migrates a store and opens it.
+func openMigrated(t *testing.T, path string, h hooks) *Store {
 	t.Helper()
 	if err := migrate(t.Context(), path, nil, h); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func wantMisconfigured(t *testing.T, says string, errs ...error) {
 func TestMissingTablesDisableOnlyTheirCapability(t *testing.T) {
 	_, printed, _ := strings.Cut(Migration(), "needs only the statements below.")
 	for _, migrate := range []func(string, hooks){
-		func(path string, h hooks) { migrated(t, path, h) },
+		func(path string, h hooks) { openMigrated(t, path, h) },
 		func(path string, _ hooks) { execute(t, path, printed+printed) },
 	} {
 		ctx, path, now := t.Context(), newPath(t), time.Now().AddDate(-1, 0, 0)
@@ -66,7 +66,7 @@ func TestMissingTablesDisableOnlyTheirCapability(t *testing.T) {
 			!strings.Contains(fmt.Sprint(f.Warnings), off) {
 			t.Errorf("Inspect found %+v, error = %v; want only a warning", f, err)
 		}
-		if issue(t, s, "a"); !admitted(t, s, "a") {
+		if issue(t, s, "a"); !tryAdmit(t, s, "a") {
 			t.Error("a grant wasn't admitted")
 		}
 		execute(t, path, "UPDATE pawl_operations SET status = 60, settled_at = created_at")
@@ -86,8 +86,8 @@ func TestMissingTablesDisableOnlyTheirCapability(t *testing.T) {
 // A rule stops each instance that doesn't know it or can't read it, and no other.
 func TestRuleLocksOutOnlyIncompatibleInstances(t *testing.T) {
 	ctx, path := t.Context(), newPath(t)
-	present, later := openStore(t, path, nil, hooks{}), migrated(t, path, laterVersion())
-	if issue(t, present, "a", "b"); !admitted(t, present, "a") {
+	present, later := openStore(t, path, nil, hooks{}), openMigrated(t, path, laterVersion())
+	if issue(t, present, "a", "b"); !tryAdmit(t, present, "a") {
 		t.Error("new tables stop an instance that doesn't know them")
 	}
 	turnOnLimits(t, openStore(t, path, nil, laterVersion()))
@@ -96,7 +96,7 @@ func TestRuleLocksOutOnlyIncompatibleInstances(t *testing.T) {
 	_, _, err := present.Admit(ctx, request(present, "b"))
 	wantMisconfigured(t, "upgrade Pawl",
 		err, errorOf(present.Check(ctx)), errorOf(Open(ctx, path, nil)), errorOf(Inspect(ctx, path)))
-	if !admitted(t, later, "b") {
+	if !tryAdmit(t, later, "b") {
 		t.Error("the rule stops an instance that knows it")
 	}
 	if got := openStore(t, path, nil, laterVersion()).identity.Timings.PurgeMargin; got != time.Hour {
@@ -113,7 +113,7 @@ func TestReleasedVersion(t *testing.T) {
 	path := newPath(t)
 	released := releasedtest.Start(t, "sqlite:"+path)
 	execute(t, path, "DROP TABLE pawl_notices") // version 0.1 must accept the table that this version creates
-	later := migrated(t, path, laterVersion())
+	later := openMigrated(t, path, laterVersion())
 	execute(t, path, "INSERT INTO pawl_limits VALUES ('credit.create')")
 	if err := released.Run("migrate"); err != nil || !released.Admits("first") || !released.Admits("second") {
 		t.Fatalf("new tables stop the released version: %v", err)
@@ -127,7 +127,7 @@ func TestReleasedVersion(t *testing.T) {
 			t.Errorf("after the rule, %s returns %v", command, err)
 		}
 	}
-	if n := number(t, path, "SELECT count(*) FROM pawl_operations"); n != 2 {
+	if n := queryInt(t, path, "SELECT count(*) FROM pawl_operations"); n != 2 {
 		t.Errorf("there are %d operations, want the two from before the rule", n)
 	}
 }

@@ -64,7 +64,7 @@ func TestAdoptClock(t *testing.T) { // [A4, A12, E5, E6]
 	h := hooks{clock: func() time.Time { return now }}
 	s := openStore(t, path, &Options{Timings: timings.Timings{MaxGrantLifetime: day}}, h)
 	issue(t, s, "before", "unused")
-	admitted(t, s, "before")
+	tryAdmit(t, s, "before")
 	now = now.AddDate(1, 0, 0)
 	openStore(t, path, &Options{Timings: timings.Timings{MaxGrantLifetime: 2 * day}, AdoptTimings: true}, h)
 	issue(t, s, "renewed")
@@ -78,7 +78,7 @@ func TestAdoptClock(t *testing.T) { // [A4, A12, E5, E6]
 	openStore(t, path, nil, h)
 
 	for _, name := range []string{"unused", "renewed"} {
-		if admitted(t, s, name) {
+		if tryAdmit(t, s, name) {
 			t.Errorf("%s was admitted, although its grant is invalid", name)
 		}
 	}
@@ -98,7 +98,7 @@ func TestAdoptClock(t *testing.T) { // [A4, A12, E5, E6]
 		t.Errorf("TakeOver returned %v, and other operations or call windows (-want +got):\n%s", err, diff)
 	}
 	now = now.Add(time.Hour + s.Identity().Timings.AdmissionLeeway)
-	if admitted(t, s, "renewed") {
+	if tryAdmit(t, s, "renewed") {
 		t.Error("the grant didn't expire")
 	}
 	n := request(s, "signed")

@@ -35,8 +35,8 @@ type task struct {
 	Timings timings.Timings
 }
 
-// says is one line that another process prints.
-type says struct {
+// childMessage is one line that another process prints.
+type childMessage struct {
 	Admitted []string // names of grants
 	Text     string
 }
@@ -57,11 +57,11 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func say(s says) { _ = json.NewEncoder(os.Stdout).Encode(s) }
+func sendToParent(s childMessage) { _ = json.NewEncoder(os.Stdout).Encode(s) }
 
 // awaitStart tells the parent that this process is ready, and waits for its word.
 func awaitStart() {
-	say(says{Text: "ready"})
+	sendToParent(childMessage{Text: "ready"})
 	_, _ = bufio.NewReader(os.Stdin).ReadString('\n')
 }
 
@@ -101,7 +101,7 @@ func start(t *testing.T, do task, prepare ...func(*exec.Cmd)) *process {
 }
 
 // mustReceive reads the process's next line, which must arrive.
-func (p *process) mustReceive() (s says) {
+func (p *process) mustReceive() (s childMessage) {
 	p.t.Helper()
 	if err := p.lines.Decode(&s); err != nil {
 		p.t.Fatalf("the process ended: %v: %s", p.cmd.Wait(), p.stderr)
@@ -112,10 +112,10 @@ func (p *process) mustReceive() (s says) {
 // begin lets a process go on that called awaitStart.
 func (p *process) begin() { _, _ = io.WriteString(p.stdin, "go\n") }
 
-// rest reads all other lines, and waits for the end of the process.
-func (p *process) rest() (lines []says, err error) {
+// drainOutput reads all other lines, and waits for the end of the process.
+func (p *process) drainOutput() (lines []childMessage, err error) {
 	for {
-		var s says
+		var s childMessage
 		if err := p.lines.Decode(&s); err != nil {
 			return lines, p.cmd.Wait()
 		}
@@ -124,12 +124,12 @@ func (p *process) rest() (lines []says, err error) {
 }
 
 // kill is kill -9.
-func (p *process) kill() []says {
+func (p *process) kill() []childMessage {
 	p.t.Helper()
 	if err := p.cmd.Process.Kill(); err != nil {
 		p.t.Fatal(err)
 	}
-	lines, _ := p.rest()
+	lines, _ := p.drainOutput()
 	return lines
 }
 
@@ -162,8 +162,8 @@ func execute(t *testing.T, path, statements string) {
 	}
 }
 
-// number returns the number that a query selects.
-func number(t *testing.T, path, query string) (n int) {
+// queryInt returns the number that a query selects.
+func queryInt(t *testing.T, path, query string) (n int) {
 	t.Helper()
 	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(5000)")
 	if err != nil {
@@ -207,8 +207,8 @@ func issue(t *testing.T, s *Store, names ...string) {
 	}
 }
 
-// admitted returns whether the grant with a name is admitted now. No error may occur.
-func admitted(t *testing.T, s *Store, name string) bool {
+// tryAdmit returns whether the grant with a name is admitted now. No error may occur.
+func tryAdmit(t *testing.T, s *Store, name string) bool {
 	t.Helper()
 	_, ok, err := s.Admit(t.Context(), request(s, name))
 	if err != nil {

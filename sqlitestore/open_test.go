@@ -61,7 +61,7 @@ func TestFileModeAndNames(t *testing.T) {
 	if err := os.Symlink(path, link); err != nil {
 		t.Fatal(err)
 	}
-	if !admitted(t, openStore(t, link, nil, hooks{}), "ticket-1") || admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, openStore(t, link, nil, hooks{}), "ticket-1") || tryAdmit(t, s, "ticket-1") {
 		t.Error("a symbolic link isn't the same store")
 	}
 	if err := os.Link(path, path+".hard"); err != nil {
@@ -93,7 +93,7 @@ func TestMustExist(t *testing.T) { // [A1]
 	}
 	execute(t, path, "CREATE TABLE orders (id INTEGER)")
 	refused()
-	if number(t, path, "SELECT count(*) FROM sqlite_schema, pragma_journal_mode WHERE journal_mode = 'delete'") != 1 {
+	if queryInt(t, path, "SELECT count(*) FROM sqlite_schema, pragma_journal_mode WHERE journal_mode = 'delete'") != 1 {
 		t.Error("the file has other tables or another journal mode")
 	}
 	created := openStore(t, path, nil, hooks{})
@@ -128,7 +128,7 @@ func TestDamagedStores(t *testing.T) { // [A11]
 			execute(t, path, "DROP INDEX pawl_grants_due")
 		}
 		execute(t, path, damage)
-		before := number(t, path, "SELECT count(*) FROM sqlite_schema")
+		before := queryInt(t, path, "SELECT count(*) FROM sqlite_schema")
 		facts, err := Inspect(t.Context(), path)
 		if said := fmt.Sprint(facts.Problems, err); !strings.Contains(said, says) {
 			t.Errorf("after %q, Inspect said %s, want %q", damage, said, says)
@@ -140,7 +140,7 @@ func TestDamagedStores(t *testing.T) { // [A11]
 			!strings.Contains(err.Error(), says) {
 			t.Errorf("after %q, Open returned %v, want ErrMisconfigured and %q", damage, err, says)
 		}
-		if after := number(t, path, "SELECT count(*) FROM sqlite_schema"); after != before {
+		if after := queryInt(t, path, "SELECT count(*) FROM sqlite_schema"); after != before {
 			t.Errorf("after %q, the file has %d tables and indexes, not %d", damage, after, before)
 		}
 	}
@@ -174,7 +174,7 @@ func TestInspectChangesNothing(t *testing.T) {
 	}
 	s := openStore(t, path, &Options{Realm: "shop"}, hooks{})
 	issue(t, s, "ticket-1")
-	admitted(t, s, "ticket-1")
+	tryAdmit(t, s, "ticket-1")
 	before, err := s.Check(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestCase_CF8_UnwritableFile(t *testing.T) {
 		!strings.Contains(got, "misconfigured") {
 		t.Errorf("a user without the right to write got %q, want a problem and ErrMisconfigured", got)
 	}
-	if _, err := p.rest(); err != nil {
+	if _, err := p.drainOutput(); err != nil {
 		t.Error(err)
 	}
 }

@@ -36,7 +36,7 @@ func TestIndexMissesNoOperation(t *testing.T) { // [Q13]
 	kind := request(s, "any").Intent.Kind
 	run := func(name string) {
 		issue(t, s, name)
-		if !admitted(t, s, name) {
+		if !tryAdmit(t, s, name) {
 			t.Fatalf("%s wasn't admitted", name)
 		}
 	}
@@ -67,7 +67,7 @@ func TestIndexMissesNoOperation(t *testing.T) { // [Q13]
 	guard(kind)
 	execute(t, path, fmt.Sprint("UPDATE pawl_operations SET status = 60, settled_at = ", time.Now().UnixMicro()))
 	must.Succeed(t, s.Erase(ctx, request(s, "c").ID, []byte("hashes")))
-	if n := number(t, path, "SELECT count(*) FROM pawl_operation_index"); n != 1 {
+	if n := queryInt(t, path, "SELECT count(*) FROM pawl_operation_index"); n != 1 {
 		t.Errorf("after a deletion and an erasure, the index has %d rows, want 1", n)
 	}
 
@@ -84,7 +84,7 @@ func TestMigrationIndexesInBatchesAndReportsProgress(t *testing.T) {
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
 	issue(t, s, "a")
-	admitted(t, s, "a")
+	tryAdmit(t, s, "a")
 	must.Succeed(t, s.Guard(t.Context(), []string{request(s, "a").Intent.Kind}))
 	// Seven rows share each time, so that batches end among equal times.
 	execute(t, path, fmt.Sprintf(`

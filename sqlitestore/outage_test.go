@@ -36,7 +36,7 @@ func TestCase_CF8_FullDisk(t *testing.T) { // [A6]
 		if driver.ClassOf(err) != driver.ErrNotConfirmed || !strings.Contains(err.Error(), "disk is full") {
 			t.Fatalf("Admit returned %v, want ErrNotConfirmed because the disk is full", err)
 		}
-		if !admitted(t, s, name) {
+		if !tryAdmit(t, s, name) {
 			t.Error("with room again, the same request isn't admitted")
 		}
 		break
@@ -45,7 +45,7 @@ func TestCase_CF8_FullDisk(t *testing.T) { // [A6]
 		t.Fatal("the disk never became full")
 	}
 	for _, name := range used {
-		if admitted(t, s, name) {
+		if tryAdmit(t, s, name) {
 			t.Errorf("%s was admitted again", name)
 		}
 	}
@@ -72,7 +72,7 @@ func TestErrorAtTheCommit(t *testing.T) { // [A6]
 			driver.ReasonOf(err) != string(driver.ErrNotConfirmed) {
 			t.Errorf("Admit returned %v and %v, want ErrNotConfirmed without another reason", ok, err)
 		}
-		if admitted(t, s, "ticket-1") == happened {
+		if tryAdmit(t, s, "ticket-1") == happened {
 			t.Errorf("the commit happened = %v, and the same request was admitted = %v", happened, !happened)
 		}
 		fail = true
@@ -110,7 +110,7 @@ func TestReplacedFile(t *testing.T) { // [A3]
 	if err := os.Rename(path+".moved", path); err != nil {
 		t.Fatal(err)
 	}
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Error("back in its place, the store doesn't admit")
 	}
 }
@@ -129,7 +129,7 @@ func TestFileReplacedDuringOutage(t *testing.T) { // [A2]
 	issue(t, s, "ticket-1")
 	execute(t, path, "VACUUM INTO '"+path+".backup'")
 	execute(t, path+".backup", "PRAGMA journal_mode = WAL")
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Fatal("the grant wasn't admitted")
 	}
 	fail = true
@@ -165,7 +165,7 @@ func TestDeletedLog(t *testing.T) { // [A2, A3]
 		}
 		issue(t, s, "ticket-1", "ticket-2")
 		_, err = s.Find(t.Context(), driver.OperationID{}) // readers have a connection of their own
-		if err != nil || !admitted(t, s, "ticket-1") {
+		if err != nil || !tryAdmit(t, s, "ticket-1") {
 			t.Fatalf("the grant wasn't admitted, or Find returned %v", err)
 		}
 		for _, suffix := range deleted {
@@ -176,7 +176,7 @@ func TestDeletedLog(t *testing.T) { // [A2, A3]
 		}
 		p := start(t, task{Name: "open", Path: path, Timings: short.Timings})
 		p.begin()
-		if got, err := p.rest(); err == nil || !strings.Contains(p.stderr.String(), "stop that process") {
+		if got, err := p.drainOutput(); err == nil || !strings.Contains(p.stderr.String(), "stop that process") {
 			t.Errorf("without %v, another process said %v, and ended with %v: %s", deleted, got, err, p.stderr)
 		}
 		if _, err := Open(t.Context(), path, short); driver.ClassOf(err) != driver.ErrMisconfigured {
@@ -199,7 +199,7 @@ func TestDeletedLog(t *testing.T) { // [A2, A3]
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if s := openStore(t, path, nil, hooks{}); admitted(t, s, "ticket-1") || !admitted(t, s, "ticket-2") {
+		if s := openStore(t, path, nil, hooks{}); tryAdmit(t, s, "ticket-1") || !tryAdmit(t, s, "ticket-2") {
 			t.Errorf("after %v was deleted and the process ended, "+
 				"a used grant is unused, or an unused one is used", deleted)
 		}
@@ -227,8 +227,8 @@ func hold(t *testing.T, s *Store) (release func()) {
 	}
 }
 
-// waiting waits until n calls wait for the writer.
-func waiting(s *Store, n int) {
+// awaitQueued waits until n calls wait for the writer.
+func awaitQueued(s *Store, n int) {
 	for {
 		s.writer.mu.Lock()
 		got := len(s.writer.queue)
@@ -258,7 +258,7 @@ func TestCase_CA11_OtherConstraint(t *testing.T) { // [A7]
 			}
 		})
 	}
-	waiting(s, len(grants))
+	awaitQueued(s, len(grants))
 	release()
 	all.Wait()
 }
@@ -287,9 +287,9 @@ func TestCase_CA9_CallerLeaves(t *testing.T) { // [A3]
 		n.Caller.Scopes[0] = "changed"
 	}
 	release := hold(t, s)
-	leave("early", rules.ReasonOverloaded, func() { waiting(s, 1) })
+	leave("early", rules.ReasonOverloaded, func() { awaitQueued(s, 1) })
 	release()
-	if !admitted(t, s, "early") {
+	if !tryAdmit(t, s, "early") {
 		t.Error("a call that hadn't begun used the grant")
 	}
 
@@ -303,9 +303,9 @@ func TestCase_CA9_CallerLeaves(t *testing.T) { // [A3]
 			return nil
 		})
 	}()
-	waiting(s, 1)
+	awaitQueued(s, 1)
 	leave("late", string(driver.ErrNotConfirmed), func() {
-		waiting(s, 2)
+		awaitQueued(s, 2)
 		release()
 		<-began
 	})
@@ -344,7 +344,7 @@ func TestUnsafeJournalMode(t *testing.T) { // [A11]
 		t.Errorf("Admit returned %v, want ErrNotConfirmed", err)
 	}
 	execute(t, path, "PRAGMA journal_mode = WAL")
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Error("the grant can't be used afterwards")
 	}
 }
@@ -368,7 +368,7 @@ func TestLockedFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Error("the grant can't be used after the lock was freed")
 	}
 }
@@ -399,7 +399,7 @@ func TestBusyProcessIsFair(t *testing.T) {
 		})
 	}
 	for _, name := range grants {
-		if !admitted(t, other, name) {
+		if !tryAdmit(t, other, name) {
 			t.Errorf("%s wasn't admitted", name)
 		}
 	}
@@ -443,7 +443,7 @@ func TestRequestsDontWaitForever(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Errorf("the request that had its turn: %v", err)
 	}
-	if !admitted(t, s, "ticket-2") {
+	if !tryAdmit(t, s, "ticket-2") {
 		t.Error("the request that waited too long ran all the same")
 	}
 }

@@ -24,7 +24,7 @@ func openOnce(ctx context.Context, do task) error {
 	if err != nil {
 		return err
 	}
-	say(says{Text: s.Identity().Realm})
+	sendToParent(childMessage{Text: s.Identity().Realm})
 	return s.Close()
 }
 
@@ -41,7 +41,7 @@ func race(ctx context.Context, do task) error {
 	}
 	awaitStart()
 	var mu sync.Mutex
-	var all says
+	var all childMessage
 	for _, name := range do.Names {
 		var racers sync.WaitGroup
 		for r := range 25 {
@@ -60,7 +60,7 @@ func race(ctx context.Context, do task) error {
 		}
 		racers.Wait()
 	}
-	say(all)
+	sendToParent(all)
 	return nil
 }
 
@@ -75,9 +75,9 @@ func admitUntilKilled(ctx context.Context, do task) error {
 		for _, name := range group {
 			callers.Go(func() {
 				if _, ok, err := s.Admit(ctx, request(s, name)); ok {
-					say(says{Admitted: []string{name}})
+					sendToParent(childMessage{Admitted: []string{name}})
 				} else if err != nil {
-					say(says{Text: err.Error()})
+					sendToParent(childMessage{Text: err.Error()})
 				}
 			})
 		}
@@ -114,7 +114,7 @@ func inspect(ctx context.Context, do task) error {
 		return err
 	}
 	_, err = Open(ctx, do.Path, nil)
-	say(says{Text: fmt.Sprint(facts.Problems, driver.ClassOf(err))})
+	sendToParent(childMessage{Text: fmt.Sprint(facts.Problems, driver.ClassOf(err))})
 	return nil
 }
 
@@ -132,7 +132,7 @@ func TestCase_CA1_TwoProcesses(t *testing.T) { // [A1, A2]
 	var all []string
 	for _, p := range both {
 		got := p.mustReceive()
-		if _, err := p.rest(); err != nil || got.Text != "" {
+		if _, err := p.drainOutput(); err != nil || got.Text != "" {
 			t.Errorf("a process met the error %v, and ended with %v", got.Text, err)
 		}
 		t.Logf("a process admitted %d", len(got.Admitted))
@@ -152,7 +152,7 @@ func TestCase_CA6_KilledAtAnyMoment(t *testing.T) { // [A2, A3]
 		grants := names(fmt.Sprint("round-", round, "-"), 300)
 		issue(t, open, grants...)
 		p := start(t, task{Name: "admit", Path: path, Names: grants})
-		var confirmed []says
+		var confirmed []childMessage
 		for range 1 + 37*round {
 			confirmed = append(confirmed, p.mustReceive())
 		}
@@ -162,12 +162,12 @@ func TestCase_CA6_KilledAtAnyMoment(t *testing.T) { // [A2, A3]
 			if s.Text != "" {
 				t.Fatal(s.Text)
 			}
-			if admitted(t, []*Store{open, later}[i%2], s.Admitted[0]) {
+			if tryAdmit(t, []*Store{open, later}[i%2], s.Admitted[0]) {
 				t.Errorf("%s was admitted again", s.Admitted[0])
 			}
 		}
 	}
-	if problems := number(t, path,
+	if problems := queryInt(t, path,
 		"SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'"); problems > 0 {
 		t.Errorf("the file has %d problems", problems)
 	}
@@ -180,14 +180,14 @@ func TestCase_CA8_KilledAfterTheCommit(t *testing.T) { // [A3, A6]
 		issue(t, s, name)
 		if _, err := start(t, task{
 			Name: "die after the commit", Path: path, Names: []string{name},
-		}).rest(); err == nil {
+		}).drainOutput(); err == nil {
 			t.Fatal("the process wasn't killed")
 		}
 		k, err := s.Find(t.Context(), request(s, name).ID)
 		if err != nil || k.Operation == nil || k.Operation.Status != driver.Admitted {
 			t.Errorf("the operation is %+v, and the error %v", k.Operation, err)
 		}
-		if admitted(t, s, name) {
+		if tryAdmit(t, s, name) {
 			t.Errorf("%s was admitted again", name)
 		}
 	}
@@ -209,7 +209,7 @@ func TestManyProcessesCreateOneStore(t *testing.T) { // [A1]
 		realms := map[string]bool{}
 		for _, p := range all {
 			realms[p.mustReceive().Text] = true
-			if _, err := p.rest(); err != nil {
+			if _, err := p.drainOutput(); err != nil {
 				t.Errorf("a process ended with %v: %s", err, p.stderr)
 			}
 		}
@@ -232,10 +232,10 @@ func TestHandlesComeAndGo(t *testing.T) { // [A1]
 	visitor := start(t, task{Name: "open", Path: path})
 	visitor.mustReceive()
 	visitor.begin()
-	if _, err := visitor.rest(); err != nil {
+	if _, err := visitor.drainOutput(); err != nil {
 		t.Fatal(err)
 	}
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Fatal("the grant wasn't admitted")
 	}
 	p := start(t, task{Name: "admit", Path: path, Names: []string{"ticket-1", "ticket-2"}})

@@ -80,9 +80,9 @@ func TestPurgeDeletesFasterThanOthersInsert(t *testing.T) { // [P4]
 	release := hold(t, s)
 	var all sync.WaitGroup
 	for _, name := range grants {
-		all.Go(func() { admitted(t, s, name) })
+		all.Go(func() { tryAdmit(t, s, name) })
 	}
-	waiting(s, len(grants))
+	awaitQueued(s, len(grants))
 	all.Go(func() {
 		r, err := s.purgeBatch(context.Background(), 1000)
 		if r.Operations <= len(grants)/2 || r.Operations > len(grants) || !r.More || err != nil {
@@ -192,7 +192,7 @@ func TestCase_CC10_UnsettledIsKept(t *testing.T) { // [P3]
 	path := newPath(t)
 	s := openStore(t, path, nil, hooks{})
 	issue(t, s, "ticket-1")
-	admitted(t, s, "ticket-1")
+	tryAdmit(t, s, "ticket-1")
 	execute(t, path, "UPDATE pawl_operations SET status = 30, settled_at = 1, grant_expiry = 1")
 	if r, err := s.Purge(t.Context(), 10); r.Operations != 0 || err != nil {
 		t.Errorf("Purge returned %+v and %v", r, err)

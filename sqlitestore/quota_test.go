@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 )
 
-func placeFor(s *Store, id byte) driver.Place {
+func slotFor(s *Store, id byte) driver.Place {
 	return driver.Place{StoreID: s.identity.StoreID, ID: driver.OperationID{id}, Most: 1, Period: 24 * time.Hour}
 }
 
@@ -20,9 +20,9 @@ func requireCounting(t *testing.T, s *Store) {
 	}
 }
 
-func wantPlace(t *testing.T, s *Store, id byte, want bool) {
+func wantSlot(t *testing.T, s *Store, id byte, want bool) {
 	t.Helper()
-	taken, err := s.TakePlace(t.Context(), placeFor(s, id))
+	taken, err := s.TakePlace(t.Context(), slotFor(s, id))
 	if taken != want || err != nil {
 		t.Errorf("the request %d: taken = %v, error = %v; want %v", id, taken, err, want)
 	}
@@ -35,18 +35,18 @@ func TestQuotaTableIsAddedButNeverRecreated(t *testing.T) {
 	execute(t, path, "DROP TABLE pawl_places")
 	s := openStore(t, path, nil, hooks{})
 	const off = "counts are off, because pawl_places is missing; run pawl migrate"
-	wantMisconfigured(t, off, s.RequireCounting(ctx), errorOf(s.TakePlace(ctx, placeFor(s, 1))))
+	wantMisconfigured(t, off, s.RequireCounting(ctx), errorOf(s.TakePlace(ctx, slotFor(s, 1))))
 	facts, err := s.Check(ctx)
 	if err != nil || facts.Problems != nil || !strings.Contains(fmt.Sprint(facts.Warnings), off) {
 		t.Errorf("Check found %+v, error = %v; want only a warning", facts, err)
 	}
 
-	requireCounting(t, migrated(t, path, hooks{}))
-	wantPlace(t, s, 1, true)
+	requireCounting(t, openMigrated(t, path, hooks{}))
+	wantSlot(t, s, 1, true)
 
 	execute(t, path, "DROP TABLE pawl_places")
 	wantMisconfigured(t, "the rule for counts is on, and pawl_places is missing; restore a backup",
-		errorOf(s.TakePlace(ctx, placeFor(s, 2))), s.RequireCounting(ctx), errorOf(s.Check(ctx)),
+		errorOf(s.TakePlace(ctx, slotFor(s, 2))), s.RequireCounting(ctx), errorOf(s.Check(ctx)),
 		errorOf(Open(ctx, path, nil)), Migrate(ctx, path, nil))
 }
 
@@ -56,13 +56,13 @@ func TestFutureQuotaSlotExpiresADayAfterAdoptClock(t *testing.T) {
 	h := hooks{clock: func() time.Time { return now }}
 	s := openStore(t, path, nil, h)
 	requireCounting(t, s)
-	wantPlace(t, s, 1, true)
+	wantSlot(t, s, 1, true)
 	now = time.Now()
 	s = openStore(t, path, &Options{AdoptClock: true}, h)
-	wantPlace(t, s, 2, false)
+	wantSlot(t, s, 2, false)
 	now = now.Add(24 * time.Hour)
-	wantPlace(t, s, 2, true)
-	if n := number(t, path, "SELECT count(*) FROM pawl_places"); n != 1 {
+	wantSlot(t, s, 2, true)
+	if n := queryInt(t, path, "SELECT count(*) FROM pawl_places"); n != 1 {
 		t.Errorf("the table has %d places, want 1", n)
 	}
 }

@@ -63,7 +63,7 @@ func TestIndexMissesNoRequest(t *testing.T) { // [Q13]
 		must.Succeed(t, err)
 	}
 	wantIndexed := func(when string, want int) {
-		if n := number(t, path, "SELECT count(DISTINCT id) FROM pawl_request_index"); n != want {
+		if n := queryInt(t, path, "SELECT count(DISTINCT id) FROM pawl_request_index"); n != want {
 			t.Errorf("%s, the index has %d requests, want %d", when, n, want)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 func TestIDIsTheOnlyUniqueConstraint(t *testing.T) { // [A2]
 	path := newPath(t)
 	openStore(t, path, nil, hooks{})
-	if n := number(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') WHERE "unique"`); n != 1 {
+	if n := queryInt(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') WHERE "unique"`); n != 1 {
 		t.Errorf("pawl_operations has %d unique rules, want only its ID", n)
 	}
-	if n := number(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') AS l `+
+	if n := queryInt(t, path, `SELECT count(*) FROM pragma_index_list('pawl_operations') AS l `+
 		`JOIN pragma_index_info(l.name) AS i WHERE l."unique" AND i.name = 'id'`); n != 1 {
 		t.Error("the unique rule of pawl_operations isn't its ID")
 	}

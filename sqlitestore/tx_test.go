@@ -12,14 +12,14 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// shop opens a store whose file also has a table of the program's own, and issues a grant.
-func shop(t *testing.T, o *Options, h hooks) (s *Store, credits func() int) {
+// openAppStore opens a store whose file also has a table of the program's own, and issues a grant.
+func openAppStore(t *testing.T, o *Options, h hooks) (s *Store, credits func() int) {
 	t.Helper()
 	path := newPath(t)
 	s = openStore(t, path, o, h)
 	execute(t, path, "CREATE TABLE credits (account TEXT PRIMARY KEY) STRICT")
 	issue(t, s, "ticket-1")
-	return s, func() int { return number(t, path, "SELECT count(*) FROM credits") }
+	return s, func() int { return queryInt(t, path, "SELECT count(*) FROM credits") }
 }
 
 func addCredit(ctx context.Context, tx *Tx, account string) error {
@@ -37,7 +37,7 @@ func TestInTxIsOneCommit(t *testing.T) { // [A2]
 		"an error":             {func(func()) error { return mine }, false},
 		"a caller that leaves": {func(cancel func()) error { cancel(); return nil }, false},
 	} {
-		s, credits := shop(t, nil, hooks{})
+		s, credits := openAppStore(t, nil, hooks{})
 		ctx, cancel := context.WithCancel(t.Context())
 		err := s.InTx(ctx, func(ctx context.Context, tx *Tx, in driver.Writer) error {
 			o, ok, err := in.Admit(ctx, request(s, "ticket-1"))
@@ -65,7 +65,7 @@ func TestInTxIsOneCommit(t *testing.T) { // [A2]
 		if (err == nil) != c.commit || name == "an error" && !errors.Is(err, mine) {
 			t.Errorf("%s: InTx returned %v", name, err)
 		}
-		if got := credits() == 1; got != c.commit || admitted(t, s, "ticket-1") == c.commit {
+		if got := credits() == 1; got != c.commit || tryAdmit(t, s, "ticket-1") == c.commit {
 			t.Errorf("%s: the credit was written = %v, and the grant used differs or isn't %v", name, got, c.commit)
 		}
 	}
@@ -99,7 +99,7 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 		"by a rollback, and then": {run("ROLLBACK"), false},
 	} {
 		for _, ignores := range []bool{true, false} {
-			s, credits := shop(t, nil, hooks{})
+			s, credits := openAppStore(t, nil, hooks{})
 			err := s.InTx(t.Context(), func(ctx context.Context, tx *Tx, in driver.Writer) error {
 				if _, ok, err := in.Admit(ctx, request(s, "ticket-1")); !ok || err != nil {
 					t.Fatalf("Admit returned %v and %v", ok, err)
@@ -120,7 +120,7 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 				!strings.Contains(err.Error(), "return every statement's error") {
 				t.Errorf("%s: InTx returned %v, want ErrNotConfirmed with what to change", name, err)
 			}
-			if n := credits(); n != 0 || !admitted(t, s, "ticket-1") {
+			if n := credits(); n != 0 || !tryAdmit(t, s, "ticket-1") {
 				t.Errorf("%s: %d credits were written, or the grant was used", name, n)
 			}
 		}
@@ -130,7 +130,8 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 func TestInTxTimeLimit(t *testing.T) { // [A6]
 	late := errors.New("too late")
 	for _, returned := range []error{nil, late} {
-		s, credits := shop(t, &Options{Timings: timings.Timings{AdmissionBound: 50 * time.Millisecond}}, hooks{})
+		s, credits := openAppStore(t, &Options{Timings: timings.Timings{AdmissionBound: 50 * time.Millisecond}},
+			hooks{})
 		err := s.InTx(t.Context(), func(ctx context.Context, tx *Tx, in driver.Writer) error {
 			_, _, err := in.Admit(ctx, request(s, "ticket-1"))
 			if err := errors.Join(err, addCredit(ctx, tx, "A-1187")); err != nil {
@@ -143,14 +144,14 @@ func TestInTxTimeLimit(t *testing.T) { // [A6]
 			returned != nil && !errors.Is(err, late) {
 			t.Errorf("after %v, InTx returned %v, want ErrNotConfirmed because of the time limit", returned, err)
 		}
-		if n := credits(); n != 0 || !admitted(t, s, "ticket-1") {
+		if n := credits(); n != 0 || !tryAdmit(t, s, "ticket-1") {
 			t.Errorf("%d credits were written, or the grant was used", n)
 		}
 	}
 }
 
 func TestInTxNested(t *testing.T) {
-	s, _ := shop(t, nil, hooks{})
+	s, _ := openAppStore(t, nil, hooks{})
 	err := s.InTx(t.Context(), func(ctx context.Context, _ *Tx, _ driver.Writer) error {
 		_, _, admitErr := s.Admit(ctx, request(s, "ticket-1"))
 		_, findErr := s.Find(ctx, driver.OperationID{})
@@ -169,7 +170,7 @@ func TestInTxNested(t *testing.T) {
 
 // After an error of the store's own, half of a change may be written.
 func TestInTxAfterInternalError(t *testing.T) { // [M1]
-	s, credits := shop(t, nil, hooks{})
+	s, credits := openAppStore(t, nil, hooks{})
 	err := s.InTx(t.Context(), func(ctx context.Context, tx *Tx, in driver.Writer) error {
 		o, _, err := in.Admit(ctx, request(s, "ticket-1"))
 		if err != nil {
@@ -183,14 +184,14 @@ func TestInTxAfterInternalError(t *testing.T) { // [M1]
 		}
 		return addCredit(ctx, tx, "A-1187") // ignores the error
 	})
-	if err == nil || credits() != 0 || !admitted(t, s, "ticket-1") {
+	if err == nil || credits() != 0 || !tryAdmit(t, s, "ticket-1") {
 		t.Errorf("InTx returned %v with %d credits, want an error and nothing written", err, credits())
 	}
 }
 
 func TestInTxLostCommit(t *testing.T) { // [A6]
 	lose := false
-	s, credits := shop(t, nil, hooks{commit: func(commit func() error) error {
+	s, credits := openAppStore(t, nil, hooks{commit: func(commit func() error) error {
 		err := commit()
 		if lose {
 			return errors.New("the response was lost")
@@ -206,14 +207,14 @@ func TestInTxLostCommit(t *testing.T) { // [A6]
 	if driver.ClassOf(err) != driver.ErrNotConfirmed {
 		t.Errorf("InTx returned %v, want ErrNotConfirmed", err)
 	}
-	if credits() != 1 || admitted(t, s, "ticket-1") {
+	if credits() != 1 || tryAdmit(t, s, "ticket-1") {
 		t.Error("the commit happened, but the grant can still be used")
 	}
 }
 
 // A panic, or a test that ends inside, leaves no lock behind. Rows that are left open neither.
 func TestInTxLeavesNoLock(t *testing.T) {
-	s, _ := shop(t, nil, hooks{})
+	s, _ := openAppStore(t, nil, hooks{})
 	for _, leave := range []func(){func() { panic("mine") }, func() {}} {
 		func() {
 			defer func() { _ = recover() }()
@@ -227,14 +228,14 @@ func TestInTxLeavesNoLock(t *testing.T) {
 			})
 		}()
 	}
-	if !admitted(t, s, "ticket-1") {
+	if !tryAdmit(t, s, "ticket-1") {
 		t.Error("the grant can't be used afterwards")
 	}
 }
 
 // A setting that a caller changed after ending the transaction doesn't reach the next one.
 func TestInTxSettings(t *testing.T) { // [A11]
-	s, _ := shop(t, nil, hooks{})
+	s, _ := openAppStore(t, nil, hooks{})
 	s.pool.SetMaxOpenConns(1)
 	for range 2 {
 		_ = s.InTx(t.Context(), func(ctx context.Context, tx *Tx, _ driver.Writer) error {
@@ -250,7 +251,7 @@ func TestInTxSettings(t *testing.T) { // [A11]
 
 // All kinds of calls at once share one connection, and none waits for another one's.
 func TestCase_CA14_OneConnection(t *testing.T) {
-	s, credits := shop(t, &Options{
+	s, credits := openAppStore(t, &Options{
 		Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: time.Minute},
 	}, hooks{})
 	s.pool.SetMaxOpenConns(1)

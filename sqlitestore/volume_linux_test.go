@@ -60,7 +60,7 @@ func TestFileThatIsMountedAlone(t *testing.T) { // [A1]
 		!strings.Contains(got, "misconfigured") {
 		t.Errorf("for a file that is mounted alone, another process got %q, want a problem and ErrMisconfigured", got)
 	}
-	if _, err := p.rest(); err != nil {
+	if _, err := p.drainOutput(); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(path + "-wal"); err == nil {

@@ -18,8 +18,8 @@ func addTakeover(o driver.Operation, _ time.Time) (driver.Change, error) {
 	return driver.Change{Write: true, Next: o}, nil
 }
 
-// owned admits an operation.
-func owned(t *testing.T, s *Store, name string) driver.Operation {
+// admitOp admits an operation.
+func admitOp(t *testing.T, s *Store, name string) driver.Operation {
 	t.Helper()
 	issue(t, s, name)
 	o, ok, err := s.Admit(t.Context(), request(s, name))
@@ -44,7 +44,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 			if process == "another process" {
 				s = openStore(t, path, nil, hooks{})
 			}
-			o := owned(t, s, "owned")
+			o := admitOp(t, s, "owned")
 			issue(t, s, "new")
 
 			var all sync.WaitGroup
@@ -69,7 +69,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 				t.Errorf("behind %s, the admission waited for %v, want %v", process, waited, tm.StoreCallTimeout)
 			}
 			all.Wait()
-			if !admitted(t, s, "new") {
+			if !tryAdmit(t, s, "new") {
 				t.Error("the admission that was refused ran all the same")
 			}
 		})
@@ -84,11 +84,11 @@ func TestOwnersGoFirst(t *testing.T) {
 			commits++
 			return commit()
 		}})
-		o := owned(t, s, "owned")
+		o := admitOp(t, s, "owned")
 		release := hold(t, s)
 		var all sync.WaitGroup
 		for _, name := range names("ticket-", 2*maxBatchSize) {
-			all.Go(func() { admitted(t, s, name) })
+			all.Go(func() { tryAdmit(t, s, name) })
 		}
 		synctest.Wait()
 		next := commits + 1
@@ -136,7 +136,7 @@ func TestWritesBetweenTransactions(t *testing.T) {
 			}
 			synctest.Wait()
 			for _, name := range names("ticket-", 10) {
-				wantReason(t, s.Change(t.Context(), owned(t, s, name).ID, addTakeover), "")
+				wantReason(t, s.Change(t.Context(), admitOp(t, s, name).ID, addTakeover), "")
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func TestWritesBetweenTransactions(t *testing.T) {
 func TestFunctionThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openStore(t, newPath(t), nil, hooks{})
-		o := owned(t, s, "owned")
+		o := admitOp(t, s, "owned")
 		_ = s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error {
 			wantReason(t, s.Change(t.Context(), o.ID, addTakeover), "")
 			return nil
@@ -171,7 +171,7 @@ func TestSlowProcessStillGetsTheLock(t *testing.T) {
 				time.Sleep(commitTakes)
 				return commit()
 			}})
-			o := owned(t, busy, "owned")
+			o := admitOp(t, busy, "owned")
 			rival, err := busy.writer.files.connect(t.Context())
 			if err != nil {
 				t.Fatal(err)

@@ -93,7 +93,7 @@ func (m *chatFixture) start(store driver.Store, events ...string) (stop func()) 
 	return stop
 }
 
-func (m *chatFixture) pass(d time.Duration) {
+func (m *chatFixture) advanceClock(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
@@ -124,7 +124,7 @@ func (m *chatFixture) deny(id string) {
 // wantPosts lets time pass, and checks that the new posts match these patterns.
 func (m *chatFixture) wantPosts(within time.Duration, patterns ...string) []string {
 	m.Helper()
-	m.pass(within)
+	m.advanceClock(within)
 	posts := m.channel.read()
 	ok := len(posts) == len(patterns)
 	for i := 0; ok && i < len(posts); i++ {
@@ -220,13 +220,13 @@ func TestChat_RateLimitsAStreamWithoutLoss(t *testing.T) { // [Q14]
 	withTeam(t, func(m *chatFixture) {
 		for range 3 {
 			m.start(m.store)
-			m.pass(300 * time.Millisecond)
+			m.advanceClock(300 * time.Millisecond)
 		}
 		for i := range 300 {
 			m.askAs(fmt.Sprint("asker-", i%20), fmt.Sprint("t-", i), "")
-			m.pass(time.Second)
+			m.advanceClock(time.Second)
 		}
-		m.pass(time.Minute)
+		m.advanceClock(time.Minute)
 		posts, told := m.channel.read(), 0
 		for _, post := range posts {
 			if count := regexp.MustCompile(`(\d+) requests are pending`).FindStringSubmatch(post); count != nil {
@@ -322,11 +322,11 @@ func TestRateLimit_ResetsIfClockIsSetBack(t *testing.T) {
 func TestChat_NewChannel(t *testing.T) {
 	withTeam(t, func(m *chatFixture) {
 		m.ask("expired")
-		m.pass(time.Hour)
+		m.advanceClock(time.Hour)
 		m.deny(m.ask("denied"))
 		m.approve("bob", m.ask("waits"))
 		operation(m.T, m.store, driver.Succeeded, 0)
-		m.pass(time.Second)
+		m.advanceClock(time.Second)
 		events := []string{
 			driver.EventWaiting, driver.EventSettled,
 			driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired,
@@ -338,7 +338,7 @@ func TestChat_NewChannel(t *testing.T) {
 
 		stop()
 		m.deny(m.ask("during a restart"))
-		m.pass(time.Minute)
+		m.advanceClock(time.Minute)
 		stop = m.start(m.store, events...)
 		m.wantPosts(time.Minute, "has ended.*`bob` denied the request `during a restart`")
 
@@ -424,19 +424,19 @@ func TestChat_OneReminder(t *testing.T) { // [Q15]
 				m.desk = nil // otherwise, the sender would use the store of m.desk
 			}
 			stop := m.start(store, driver.EventRequestExpiring)
-			m.pass(14 * time.Minute)
+			m.advanceClock(14 * time.Minute)
 			stop()
-			m.pass(time.Minute)
+			m.advanceClock(time.Minute)
 			m.sendAsOlderVersion()
 			stop = m.start(store, driver.EventRequestExpiring)
-			m.pass(time.Minute)
+			m.advanceClock(time.Minute)
 			m.sendAsOlderVersion()
 			stop()
 			m.desk = requests
 			m.approve("bob", id)
 			m.sendAsOlderVersion()
 			m.start(m.store, driver.EventRequestExpiring)
-			m.pass(10 * time.Minute)
+			m.advanceClock(10 * time.Minute)
 			if posts := m.channel.read(); (len(posts) == 1) != right {
 				m.Fatalf("with a right store (%v), the reminders are %q", right, posts)
 			}
@@ -505,7 +505,7 @@ func TestChat_FailureComesFirst(t *testing.T) {
 	withTeam(t, func(m *chatFixture) {
 		events := []string{driver.EventSettled, driver.EventRequestAnswered}
 		stop := m.start(m.store, events...)
-		m.pass(time.Minute)
+		m.advanceClock(time.Minute)
 		stop()
 		m.deny(m.ask("denied"))
 		for range maxInSummary {

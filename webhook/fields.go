@@ -69,7 +69,7 @@ func (f Fields) Read(body []byte) (pawl.Observation, error) {
 	} else {
 		result := place.Text(place.Find(body, f.Result))
 		record := rules.Record{ID: result, Result: result}
-		core.SealInto(&observation.Outcome, rules.Outcome{Type: rules.OutcomeFailed, Reason: status, Record: record})
+		core.WrapInto(&observation.Outcome, rules.Outcome{Type: rules.OutcomeFailed, Reason: status, Record: record})
 	}
 	details := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(f.Details)) {

@@ -23,7 +23,7 @@ type requestFixture struct {
 	sender *Sender
 }
 
-func newOffice(t *testing.T, events ...string) *requestFixture {
+func newRequestFixture(t *testing.T, events ...string) *requestFixture {
 	o := &requestFixture{T: t, receiver: newReceiver(t)}
 	o.store, o.pass = memory(t)
 	gate, err := pawl.New(t.Context(), o.store, &pawl.Config{Passive: true})
@@ -67,7 +67,7 @@ func (o *requestFixture) wantSent(want string) string {
 }
 
 func TestRequestNotificationsArriveInOrder(t *testing.T) {
-	o := newOffice(t)
+	o := newRequestFixture(t)
 	o.ask("deploy", "before any sender")
 	o.pass(8 * 24 * time.Hour)
 	o.ask("read", "free")
@@ -103,20 +103,20 @@ func TestRequestNotificationsArriveInOrder(t *testing.T) {
 }
 
 func TestRequestNotificationsAreFilteredByEvent(t *testing.T) {
-	o := newOffice(t, driver.EventRequestAnswered)
+	o := newRequestFixture(t, driver.EventRequestAnswered)
 	o.desk.Deny(t.Context(), pawl.Caller{Principal: "bob"}, o.ask("deploy", "d").Seen, "")
 	o.wantSent("request.answered denied")
 }
 
 // A receiver written for an older version gets no new event type, unless Events lists it.
 func TestReminderWebhookIsOptIn(t *testing.T) {
-	released := newOffice(t)
+	released := newRequestFixture(t)
 	released.ask("deploy", "d")
 	released.wantSent("request.waiting waiting")
 	released.pass(23*time.Hour + time.Minute)
 	released.wantSent("")
 
-	o := newOffice(t, driver.EventRequestWaiting, driver.EventRequestExpiring)
+	o := newRequestFixture(t, driver.EventRequestWaiting, driver.EventRequestExpiring)
 	r := o.ask("deploy", "d")
 	o.wantSent("request.waiting waiting")
 	o.pass(23*time.Hour - time.Microsecond)

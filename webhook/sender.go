@@ -131,7 +131,7 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 		s.log = slog.Default()
 	}
 	if o.Approvals != nil {
-		d := core.Unseal(o.Approvals)
+		d := core.Unwrap(o.Approvals)
 		if d == nil || d.Outbox().StoreID() != store.Identity().StoreID {
 			return nil, misconfigured("Approvals must be a value that approvals.New has created on the sender's store")
 		}

@@ -33,7 +33,7 @@ func (d *deployment) readExport(command string) (rows []map[string]string, stder
 
 // The test follows "Answer an auditor's questions" in docs/reference/audit.md.
 func TestExportsSayWhoApprovedHowMuch(t *testing.T) { // [L4]
-	d := newReader(t)
+	d := newGuideDir(t)
 	d.write("pawl.yaml", `
 store: sqlite:pawl.db
 listen: 127.0.0.1:0

@@ -110,7 +110,7 @@ func (d *deployment) finishRestore() {
 
 func TestBackupPage_SQLite(t *testing.T) {
 	needtest.Programs(t, "sqlite3")
-	d := newReader(t)
+	d := newGuideDir(t)
 	backup := backupBlock(t, "sqlite3")
 	verify := backupBlock(t, "integrity_check")
 	restore := backupBlock(t, "pawl.db-wal")
@@ -149,12 +149,12 @@ func TestBackupPage_SQLite(t *testing.T) {
 }
 
 func TestBackupPage_PostgreSQL(t *testing.T) {
-	d := newReader(t)
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	d := newGuideDir(t)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	server.Exec(t, "CREATE ROLE app LOGIN")
 	server.Exec(t, "CREATE ROLE owner LOGIN")
 	server.Exec(t, "CREATE DATABASE app OWNER owner")
-	t.Setenv("PATH", pgtest.Programs(pgtest.Newest(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	t.Setenv("PATH", pgtest.Programs(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	t.Setenv("PAWL_STORE", server.DSN("app", "app"))
 	t.Setenv("OWNER", server.DSN("owner", "app"))
 	as := func(role, text string) string {
@@ -211,8 +211,8 @@ func TestBackupPage_PostgreSQL(t *testing.T) {
 func TestBackupPage_MongoDB(t *testing.T) {
 	needtest.Programs(t, "gzip")
 	t.Setenv("PATH", mongotest.Tools(t)+string(filepath.ListSeparator)+os.Getenv("PATH"))
-	d := newReader(t)
-	lab := mongotest.Lab{TB: t}
+	d := newGuideDir(t)
+	lab := mongotest.Launcher{TB: t}
 	source := "mongodb://" + lab.Set("source", 1).Members[0].Address
 	target := "mongodb://" + lab.Set("target", 1).Members[0].Address
 	here := strings.NewReplacer("mongodb://db.example.com", source, "mongodb://new-db.example.com", target)
@@ -238,7 +238,7 @@ func TestBackupPage_MongoDB(t *testing.T) {
 
 func TestBackupPage_AutoApprovalIsSuspendedAfterRestore(t *testing.T) {
 	needtest.Programs(t, "sqlite3")
-	d := newReader(t)
+	d := newGuideDir(t)
 	suspended := "store: sqlite:pawl.db\n" + blocksIn(t, "operating/backup-and-restore.md", "yaml")[0]
 	d.write("suspended.yaml", suspended)
 	d.write("usual.yaml", strings.Replace(suspended, "# - ", "- ", 1))

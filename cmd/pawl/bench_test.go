@@ -26,7 +26,7 @@ func TestBench_RemovesItsSQLiteStore(t *testing.T) {
 }
 
 func TestBench_RemovesItsPostgresSchema(t *testing.T) {
-	dsn := pgtest.Start(t, pgtest.Newest(t), nil).Database(t)
+	dsn := pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t)
 	c := benchCommand{storeFlags: storeFlags{Store: dsn}, Time: 50 * time.Millisecond}
 	if err := c.Run(t.Context()); err != nil {
 		t.Fatal(err)

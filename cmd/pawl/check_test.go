@@ -66,7 +66,7 @@ func TestCheck_WarnsOfRejectedCredentials(t *testing.T) {
 
 func TestCheck_DetectsPostgresProblems(t *testing.T) {
 	t.Parallel()
-	primary := pgtest.Start(t, pgtest.Newest(t), nil)
+	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby, store := primary.Standby(t), primary.DSN("postgres", "postgres")
 	wantExit(t, store, "migrate --replicated --adopt-timings ReplicationWaitBound=1s", 0, "WARN", "created a new store")
 	wantExit(t, store, admitKey, 0)
@@ -86,11 +86,11 @@ func TestCheck_DetectsPostgresProblems(t *testing.T) {
 
 func TestCheck_DetectsMongoDBWriteFailures(t *testing.T) {
 	t.Parallel()
-	server := mongotest.Lab{TB: t}.Set("set", 1, "--setParameter=enableTestCommands=1").Members[0]
+	server := mongotest.Launcher{TB: t}.Set("set", 1, "--setParameter=enableTestCommands=1").Members[0]
 	store := mongotest.URI(server)
 	wantExit(t, store, "migrate", 0, "WARN", "created a new store")
 	for code, name := range map[int]string{13: "Unauthorized", 14031: "OutOfDiskSpace"} {
-		server.Insist(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
+		server.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 			"data": {"failCommands": ["bulkWrite"], "errorCode": %d}}`, code)
 		wantExit(t, store, "check --json", 78, `"problems": [`, name)
 	}

@@ -35,7 +35,7 @@ func (a actorFlags) exportCSV(
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
 	written, err := write(os.Stdout)
-	entry, began := entry.Ended(written, err)
+	entry, began := entry.WithResult(written, err)
 	if !began {
 		return err
 	}

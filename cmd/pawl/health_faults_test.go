@@ -27,7 +27,7 @@ func statementFaults(run func(statement string)) func(cause, inject, repair stri
 	}
 }
 
-func sqliteFaults(t *testing.T) (*monitored, []fault) {
+func sqliteFaults(t *testing.T) (*monitoredStore, []fault) {
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	m := monitor(t, "sqlite:"+path)
 	must.Succeed(m, m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
@@ -69,8 +69,8 @@ func sqliteFaults(t *testing.T) (*monitored, []fault) {
 	}
 }
 
-func postgresTableFaults(t *testing.T) (*monitored, []fault) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+func postgresTableFaults(t *testing.T) (*monitoredStore, []fault) {
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	server.Exec(t, pgstore.Migration("pawl")+`
 		CREATE ROLE app LOGIN; GRANT USAGE ON SCHEMA pawl TO app; GRANT ALL ON ALL TABLES IN SCHEMA pawl TO app;
 		CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'`)
@@ -123,7 +123,9 @@ func postgresTableFaults(t *testing.T) (*monitored, []fault) {
 
 // whileRunning returns a fault that isn't an outage. It runs work in several goroutines, and takes effect when one of
 // them calls started.
-func (m *monitored) whileRunning(name string, goroutines int, work func(ctx context.Context, started func())) fault {
+func (m *monitoredStore) whileRunning(name string, goroutines int,
+	work func(ctx context.Context, started func()),
+) fault {
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(m.Context())
 	inject := func() {
@@ -142,7 +144,7 @@ func (m *monitored) whileRunning(name string, goroutines int, work func(ctx cont
 }
 
 // holdConnections runs slow transactions, and calls overloaded when the store rejects one.
-func (m *monitored) holdConnections(ctx context.Context, overloaded func()) {
+func (m *monitoredStore) holdConnections(ctx context.Context, overloaded func()) {
 	for ctx.Err() == nil {
 		err := m.store.(*pgstore.Store).InTx(ctx, func(ctx context.Context, tx pgx.Tx, _ driver.Writer) error {
 			_, err := tx.Exec(ctx, "SELECT pg_sleep(0.2)")
@@ -154,8 +156,8 @@ func (m *monitored) holdConnections(ctx context.Context, overloaded func()) {
 	}
 }
 
-func postgresServerFaults(t *testing.T) (*monitored, []fault) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+func postgresServerFaults(t *testing.T) (*monitoredStore, []fault) {
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby := server.Standby(t)
 	role := server.Role(t)
 	m := monitor(t, pgtest.With(server.Database(t, "OWNER", role), role))
@@ -176,10 +178,10 @@ func postgresServerFaults(t *testing.T) (*monitored, []fault) {
 	}
 }
 
-func mongoFaults(t *testing.T) (*monitored, []fault) {
-	server := mongotest.Lab{TB: t}.Set("set", 1, "--setParameter=enableTestCommands=1").Members[0]
+func mongoFaults(t *testing.T) (*monitoredStore, []fault) {
+	server := mongotest.Launcher{TB: t}.Set("set", 1, "--setParameter=enableTestCommands=1").Members[0]
 	m := monitor(t, mongotest.URI(server)+"?serverSelectionTimeoutMS=1000")
-	byAdmin := statementFaults(func(command string) { server.Insist("%s", command) })
+	byAdmin := statementFaults(func(command string) { server.RetryCommand("%s", command) })
 	byCommand := statementFaults(func(text string) {
 		var command bson.D
 		must.Succeed(m, bson.UnmarshalExtJSON([]byte(text), false, &command))
@@ -207,15 +209,15 @@ func mongoFaults(t *testing.T) (*monitored, []fault) {
 	}
 }
 
-func sqliteDiskFaults(t *testing.T) (*monitored, []fault) {
+func sqliteDiskFaults(t *testing.T) (*monitoredStore, []fault) {
 	disk := mountSmallDisk(t)
 	m := monitor(t, "sqlite:"+filepath.Join(disk, "pawl.db"))
 	return m, []fault{m.fillDisk(disk)}
 }
 
-func postgresDiskFaults(t *testing.T) (*monitored, []fault) {
+func postgresDiskFaults(t *testing.T) (*monitoredStore, []fault) {
 	disk := mountSmallDisk(t)
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	m := monitor(t, server.DSN("postgres", "postgres"))
 	server.Exec(t, "COPY (SELECT WHERE false) TO PROGRAM 'mkdir "+disk+"/tables'") // as the server's user
 	server.Exec(t, "CREATE TABLESPACE small LOCATION '"+disk+"/tables'")
@@ -241,7 +243,7 @@ func mountSmallDisk(t *testing.T) string {
 }
 
 // fillDisk returns the fault that fills a small disk, and then uses up the space that the store's files still have.
-func (m *monitored) fillDisk(dir string) fault {
+func (m *monitoredStore) fillDisk(dir string) fault {
 	filler := filepath.Join(dir, "filler")
 	inject := func() {
 		if os.WriteFile(filler, make([]byte, 8<<20), 0o600) == nil {

@@ -38,7 +38,7 @@ func TestHealthSignalsFollowTheStore(t *testing.T) {
 	t.Parallel()
 	var groups sync.WaitGroup // they mostly wait, so -parallel shouldn't limit them
 	defer groups.Wait()
-	for name, setUp := range map[string]func(*testing.T) (*monitored, []fault){
+	for name, setUp := range map[string]func(*testing.T) (*monitoredStore, []fault){
 		"SQLite":            sqliteFaults,
 		"SQLite disk":       sqliteDiskFaults,
 		"PostgreSQL tables": postgresTableFaults,
@@ -60,16 +60,16 @@ func TestHealthSignalsFollowTheStore(t *testing.T) {
 	}
 }
 
-// monitored is an open store with its HTTP API.
-type monitored struct {
+// monitoredStore is an open store with its HTTP API.
+type monitoredStore struct {
 	*testing.T
 	url   string
 	store driver.Store
 	api   *service.API
 }
 
-func monitor(t *testing.T, url string) *monitored {
-	m := &monitored{T: t, url: url, store: enginetest.Open(t, url)}
+func monitor(t *testing.T, url string) *monitoredStore {
+	m := &monitoredStore{T: t, url: url, store: enginetest.Open(t, url)}
 	quiet := slog.New(slog.DiscardHandler)
 	gate, err := pawl.New(t.Context(), m.store, &pawl.Config{Passive: true, Logger: quiet})
 	must.Succeed(m, err)
@@ -81,7 +81,7 @@ func monitor(t *testing.T, url string) *monitored {
 }
 
 // awaitSignals waits until the three signals report an outage with a cause, or none if the cause is empty.
-func (m *monitored) awaitSignals(when, cause string) {
+func (m *monitoredStore) awaitSignals(when, cause string) {
 	m.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for wrong := m.findWrongSignal(cause); wrong != ""; wrong = m.findWrongSignal(cause) {
@@ -92,7 +92,7 @@ func (m *monitored) awaitSignals(when, cause string) {
 	}
 }
 
-func (m *monitored) findWrongSignal(cause string) string {
+func (m *monitoredStore) findWrongSignal(cause string) string {
 	healthy := cause == ""
 	ready := httptest.NewRecorder()
 	m.api.ServeHTTP(ready, httptest.NewRequest(http.MethodGet, "/readyz", nil))
@@ -112,7 +112,7 @@ func (m *monitored) findWrongSignal(cause string) string {
 }
 
 // scrapeUp reads pawl_store_up from a new collector, which has nothing cached.
-func (m *monitored) scrapeUp() bool {
+func (m *monitoredStore) scrapeUp() bool {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(telemetry.New(m.store))
 	families, err := registry.Gather()
@@ -127,7 +127,7 @@ func (m *monitored) scrapeUp() bool {
 }
 
 // admit creates an operation of a typical size.
-func (m *monitored) admit(ctx context.Context) error {
+func (m *monitoredStore) admit(ctx context.Context) error {
 	identity := m.store.Identity()
 	n := rules.ProbeOperation(identity.StoreID)
 	n.Use.Name = rand.Text()

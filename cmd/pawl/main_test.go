@@ -33,7 +33,7 @@ func TestScriptsRunOnSQLite(t *testing.T) {
 
 // TestScripts_Postgres runs the scripts that need no file.
 func TestScripts_Postgres(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", server.Database(t)) },
 		"absent", "adminlog", "approvals", "audit", "grant", "migrate",
 		"names", "people", "resolve", "revoke", "run", "task")

@@ -144,8 +144,9 @@ func TestManual_Commands(t *testing.T) {
 	}
 }
 
-// newReader returns a folder with the configuration of a reader who has followed the first guides. It has no store yet.
-func newReader(t *testing.T) *deployment {
+// newGuideDir returns a folder with the configuration of a reader who has followed the first guides. It has no store
+// yet.
+func newGuideDir(t *testing.T) *deployment {
 	t.Helper()
 	needtest.Programs(t, "sh", "openssl", "curl")
 	d := &deployment{T: t, dir: t.TempDir()}
@@ -177,7 +178,7 @@ func TestManual_Sessions(t *testing.T) {
 		"reference/timings.md":       "pawl migrate",
 	} {
 		t.Run(page, func(t *testing.T) {
-			d := newReader(t)
+			d := newGuideDir(t)
 			d.run(before)
 			here := strings.NewReplacer("/var/lib/billing/", "",
 				"FV7HBWN347XE", `"$(pawl keys list grants.keys | grep ' old ' | cut -d ' ' -f 1)"`)
@@ -197,7 +198,7 @@ func TestManual_Sessions(t *testing.T) {
 
 // The test sends the page's requests, and compares each response with the page's. An ellipsis matches any text.
 func TestHTTPPageMatchesResponses(t *testing.T) {
-	d := newReader(t)
+	d := newGuideDir(t)
 	d.start()
 	var variables, id, token string
 	responses := 0
@@ -231,7 +232,7 @@ func TestHTTPPageMatchesResponses(t *testing.T) {
 }
 
 func TestObservationsPage(t *testing.T) {
-	d := newReader(t)
+	d := newGuideDir(t)
 	d.start()
 	t.Setenv("PAWL_TOKEN", "the-token-of-the-reader")
 	task := d.run("pawl task admit --server " + d.url +
@@ -246,9 +247,9 @@ func TestObservationsPage(t *testing.T) {
 
 // TestPostgresPage sets a store up in both ways, and then runs the statements for a failover and a move.
 func TestPostgresPage(t *testing.T) {
-	d := newReader(t)
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
-	t.Setenv("PATH", pgtest.Programs(pgtest.Newest(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	d := newGuideDir(t)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	t.Setenv("PATH", pgtest.Programs(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	for _, statement := range []string{
 		"CREATE ROLE app LOGIN", "CREATE ROLE owner LOGIN",
 		"CREATE DATABASE own OWNER app", "CREATE DATABASE app OWNER owner",

@@ -202,7 +202,7 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 		}
 		defer gate.Close()
 		// Enable the rules in the store, so that it rejects unapproved actions of their kinds.
-		if err := core.Unseal(desk).Guard(ctx); err != nil {
+		if err := core.Unwrap(desk).Guard(ctx); err != nil {
 			return err
 		}
 		b, err := toolcall.Local(ctx, gate, desk, *o)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestMovePage(t *testing.T) {
-	d := newReader(t)
+	d := newGuideDir(t)
 	target := "'" + pgtest.NewDatabase(t) + "'"
 	d.run("pawl migrate; pawl run --key k --kind mail.send --for ci -- true")
 	move := blocksIn(t, "operating/move-to-postgres.md", "sh")[0]
@@ -37,7 +37,7 @@ func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
 }
 
 func TestMigrate_ReportsWhatOnlyTheOwnerCanAdd(t *testing.T) {
-	server := pgtest.Start(t, pgtest.Newest(t), nil)
+	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	role := server.Role(t)
 	owner := server.Database(t)
 	wantExit(t, owner, "migrate", 0, "The store is ready")

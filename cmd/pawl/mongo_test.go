@@ -17,7 +17,7 @@ import (
 // TestScripts_MongoDB runs the scripts that need no file, and a server.
 func TestScripts_MongoDB(t *testing.T) {
 	t.Parallel()
-	server := mongotest.Lab{TB: t}.Set("set", 1).Members[0]
+	server := mongotest.Launcher{TB: t}.Set("set", 1).Members[0]
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
 		"absent", "audit", "grant", "migrate", "names", "resolve", "revoke", "run", "task")
 	quick := mongotest.URI(server) // each new rule waits for these bounds
@@ -28,7 +28,7 @@ func TestScripts_MongoDB(t *testing.T) {
 	}
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", quick) }, "approvals")
 
-	server.Insist(`{"createUser": "pawl", "pwd": "p@ss/word", "roles": []}`)
+	server.RetryCommand(`{"createUser": "pawl", "pwd": "p@ss/word", "roles": []}`)
 	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("token", "the-token-of-the-operator")
 	d.write("password", "p@ss/word\n")

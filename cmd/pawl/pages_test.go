@@ -70,7 +70,7 @@ func TestDeployPage(t *testing.T) {
 		needtest.Missing(t, "only Linux trusts the certificate in SSL_CERT_FILE")
 	}
 	all := pageSteps(t, "deploy.md")
-	database := pgtest.Start(t, pgtest.Newest(t), nil)
+	database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	first := &deployment{T: t, dir: t.TempDir()}
 	second := &deployment{T: t, dir: first.dir}
 	first.writeCertificate()

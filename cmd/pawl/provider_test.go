@@ -218,7 +218,7 @@ example: {to: A}
 request: {path: "/{{operation_id}}", idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
 record: {result: id, details: {to: to}}
 `
-	d := newReader(t)
+	d := newGuideDir(t)
 	d.write("a.yaml", file)
 	d.write("b.yaml", file+`lookup: {path: "/{{operation_id}}", absent: [404]}`)
 	d.write("pawl.yaml", `

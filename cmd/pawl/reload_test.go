@@ -75,7 +75,7 @@ func startWithClients(t *testing.T, more string) (d *deployment, clients map[str
 		config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	}
 	d.write("carol.token", tokenOf("carol"))
-	d.write("pawl.yaml", configured+more)
+	d.write("pawl.yaml", baseConfig+more)
 	d.start()
 	return d, clients
 }
@@ -102,7 +102,7 @@ func TestReloadAppliesClientAuthorities(t *testing.T) {
 			if status := d.get(t.Context(), clients["old"], "/v1/operations", tokenOf("carol")); status != 200 {
 				t.Fatalf("before the reload, the status is %d", status)
 			}
-			d.write("pawl.yaml", configured+common+c.after)
+			d.write("pawl.yaml", baseConfig+common+c.after)
 			d.signal(syscall.SIGHUP)
 			d.awaitLog("pawl: the configuration ")
 

@@ -18,7 +18,7 @@ import (
 func TestServe_ConcurrentRequestsUseGrantOnce(t *testing.T) {
 	t.Run("sqlite", func(t *testing.T) { race(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) {
-		race(t, pgtest.Start(t, pgtest.Newest(t), nil).Database(t))
+		race(t, pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t))
 	})
 }
 

@@ -140,7 +140,7 @@ func (d *deployment) get(ctx context.Context, client *http.Client, path, token s
 	return response.StatusCode
 }
 
-const configured = `store: sqlite:pawl.db
+const baseConfig = `store: sqlite:pawl.db
 listen: 127.0.0.1:0
 tls_certificate: tls.crt
 tls_key: tls.key
@@ -157,7 +157,7 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	oldClient := d.writeCertificate()
 	d.write("carol.token", "the-first-token-1\n")
-	d.write("pawl.yaml", configured)
+	d.write("pawl.yaml", baseConfig)
 	d.start()
 	want := func(client *http.Client, token string, want int) {
 		t.Helper()
@@ -179,10 +179,10 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 	want(oldClient, "the-second-token-2", 0)
 
 	for _, mistake := range []func(){
-		func() { d.write("pawl.yaml", configured+"  dave: {token_fil: x}") },
-		func() { d.write("pawl.yaml", strings.ReplaceAll(configured, "tls_", "#tls_")) },
-		func() { d.write("pawl.yaml", configured+"[") },
-		func() { d.write("pawl.yaml", configured); d.write("tls.key", "") },
+		func() { d.write("pawl.yaml", baseConfig+"  dave: {token_fil: x}") },
+		func() { d.write("pawl.yaml", strings.ReplaceAll(baseConfig, "tls_", "#tls_")) },
+		func() { d.write("pawl.yaml", baseConfig+"[") },
+		func() { d.write("pawl.yaml", baseConfig); d.write("tls.key", "") },
 	} {
 		mistake()
 		d.signal(syscall.SIGHUP)
@@ -191,7 +191,7 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 		want(newClient, "the-second-token-2", 200)
 	}
 	d.writeCertificate()
-	d.write("pawl.yaml", strings.Replace(configured, "2s", "0s", 1))
+	d.write("pawl.yaml", strings.Replace(baseConfig, "2s", "0s", 1))
 	d.signal(syscall.SIGHUP)
 	if keys := d.awaitLog("pawl: restart the server")["keys"].([]any); len(keys) != 1 || keys[0] != "shutdown_delay" {
 		t.Errorf("the server must be restarted for %v", keys)
@@ -226,7 +226,7 @@ func TestServe_ShutsDownGracefully(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	client := d.writeCertificate()
 	d.write("carol.token", "the-first-token-1")
-	d.write("pawl.yaml", configured+"tls_client_ca: tls.crt\nmonitoring_listen: "+freeAddress(t)+"\n")
+	d.write("pawl.yaml", baseConfig+"tls_client_ca: tls.crt\nmonitoring_listen: "+freeAddress(t)+"\n")
 	ready := func(want int) {
 		t.Helper()
 		c := command(t, d.dir, "check", "--ready", "--config", filepath.Join(d.dir, "pawl.yaml"))
@@ -274,7 +274,7 @@ func TestServe_ClientExplainsSetupErrors(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	d.writeCertificate()
 	d.write("carol.token", "the-first-token-1")
-	d.write("pawl.yaml", configured)
+	d.write("pawl.yaml", baseConfig)
 	d.start()
 	var running sync.WaitGroup // each command retries for ten seconds
 	defer running.Wait()

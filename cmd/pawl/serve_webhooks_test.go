@@ -15,7 +15,7 @@ import (
 
 // A provider's webhook settles an operation whose response was lost, and the receiver gets a notification.
 func TestServe_WebhookSettlesOperation(t *testing.T) {
-	told := make(chan string, 1)
+	notified := make(chan string, 1)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var notice struct {
 			Type string
@@ -24,7 +24,7 @@ func TestServe_WebhookSettlesOperation(t *testing.T) {
 		if err := json.NewDecoder(r.Body).Decode(&notice); err != nil {
 			t.Error(err)
 		}
-		told <- notice.Type + " " + notice.Data.ID
+		notified <- notice.Type + " " + notice.Data.ID
 	}))
 	defer receiver.Close()
 	d := &deployment{T: t, dir: t.TempDir()}
@@ -89,7 +89,7 @@ notify: {url: "`+receiver.URL+`", secret_file: notify, events: [settled], allow_
 	if status := post("/webhooks/other", `{}`, nil); status != 404 {
 		t.Errorf("an unknown webhook gets the status %d", status)
 	}
-	if got, want := <-told, "operation.settled "+task.Operation.ID; got != want {
-		t.Errorf("the receiver is told %q, want %q", got, want)
+	if got, want := <-notified, "operation.settled "+task.Operation.ID; got != want {
+		t.Errorf("the receiver is notified %q, want %q", got, want)
 	}
 }

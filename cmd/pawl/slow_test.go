@@ -24,8 +24,8 @@ func TestSlowCommits(t *testing.T) {
 
 func slowCommits(t *testing.T, commit time.Duration) {
 	const token = "the-token-of-the-pipeline"
-	database := pgtest.Start(t, pgtest.Newest(t), nil)
-	link := database.DistantStandby(t)
+	database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	link := database.StartSlowStandby(t)
 	store := database.DSN("postgres", "postgres")
 	server := &deployment{T: t, dir: t.TempDir()}
 	server.write("ci.token", token)

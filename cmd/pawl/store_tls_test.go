@@ -32,7 +32,7 @@ func checkRotation(d *deployment, url, ip string, restart func()) {
 		_, err := store.Find(context.Background(), driver.OperationID{1})
 		return err
 	}
-	waiter := mongotest.Lab{TB: d.T}
+	waiter := mongotest.Launcher{TB: d.T}
 	newAuthority(d, ip)
 	restart()
 	waiter.Await("the store rejects the unknown authority", func() error {
@@ -53,7 +53,7 @@ func TestPostgresRereadsCAFile(t *testing.T) {
 	t.Parallel()
 	d := &deployment{T: t, dir: t.TempDir()}
 	ip := fmt.Sprintf("127.1.%d.%d", rand.IntN(256), 1+rand.IntN(254)) // the port is fixed
-	server := pgtest.Start(t, pgtest.Newest(t), map[string]string{
+	server := pgtest.Start(t, pgtest.NewestVersion(t), map[string]string{
 		"listen_addresses": ip, "ssl_cert_file": "db.pem", "ssl_key_file": "db.pem",
 	})
 	restart := func() {
@@ -72,7 +72,7 @@ func TestMongoDBRereadsCAFile(t *testing.T) {
 	t.Parallel()
 	d := &deployment{T: t, dir: t.TempDir()}
 	newAuthority(d, "127.0.0.1")
-	server := mongotest.Lab{TB: t}.Set("set", 1, "--tlsMode=allowTLS", "--tlsAllowConnectionsWithoutCertificates",
+	server := mongotest.Launcher{TB: t}.Set("set", 1, "--tlsMode=allowTLS", "--tlsAllowConnectionsWithoutCertificates",
 		"--tlsCertificateKeyFile="+d.dir+"/db.pem", "--tlsCAFile="+d.dir+"/db.crt").Members[0]
 	url := mongotest.URI(server) + "?serverSelectionTimeoutMS=1000&tlsCAFile=" + d.dir + "/ca.crt"
 	checkRotation(d, url, "127.0.0.1", func() {

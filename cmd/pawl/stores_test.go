@@ -13,7 +13,7 @@ import (
 
 // The test runs commands and a server on a database without fsync, and changes its password.
 func TestHostedDatabaseAllowsPasswordRotation(t *testing.T) {
-	database := pgtest.Start(t, pgtest.Newest(t), map[string]string{"fsync": "off"})
+	database := pgtest.Start(t, pgtest.NewestVersion(t), map[string]string{"fsync": "off"})
 	role := database.Role(t, "PASSWORD 'first'")
 	store := pgtest.With(database.Database(t, "OWNER", role), role, "pawl_durable_storage=true", "pool_max_conns=2")
 	database.Exec(t, `DO $$ BEGIN EXECUTE format('COPY (VALUES (%L), (%L)) TO %L',
@@ -73,7 +73,7 @@ func TestMigrateAddsMissingTables(t *testing.T) {
 		})
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
-		database := pgtest.Start(t, pgtest.Newest(t), nil)
+		database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 		repair(t, database.DSN("postgres", "postgres"), func() { database.Exec(t, "DROP TABLE pawl.notices") })
 	})
 }

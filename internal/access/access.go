@@ -75,12 +75,12 @@ type Gates struct {
 func New(
 	ctx context.Context, gate *pawl.Gate, signer driver.Signer, c pawl.Config, kinds map[string]timings.Kind,
 ) (Gates, error) {
-	c.Passive, c.StrictNames = true, core.Unseal(gate).StrictNames()
+	c.Passive, c.StrictNames = true, core.Unwrap(gate).StrictNames()
 	tasks, err := pawl.New(ctx, gate.Store(), &c)
 	if err != nil {
 		return Gates{}, err
 	}
-	g := Gates{store: gate.Store(), gate: core.Unseal(gate), tasks: core.Unseal(tasks), signer: signer, log: c.Logger}
+	g := Gates{store: gate.Store(), gate: core.Unwrap(gate), tasks: core.Unwrap(tasks), signer: signer, log: c.Logger}
 	g.tasks.Join(g.gate)
 	g.tasks.DisableTasks(g.gate.KindsWithoutTasks())
 	return g, g.tasks.RegisterTasks(ctx, kinds)

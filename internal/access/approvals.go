@@ -20,7 +20,7 @@ const UnnamedCredential = "(unnamed)"
 // withdraw requests.
 func (g Gates) WithDesk(d *approvals.Desk) Gates {
 	if d != nil {
-		g.desk = core.Unseal(d)
+		g.desk = core.Unwrap(d)
 	}
 	return g
 }

@@ -40,7 +40,7 @@ func (s *Session) exportPermission(e api.Export) string {
 // before it began. via is "http" or "console". Export checks no permission, so write must read through the session.
 func (s *Session) Export(ctx context.Context, e api.Export, via string, write func() (api.ExportStats, error)) error {
 	written, err := write()
-	if e, began := e.Ended(written, err); began {
+	if e, began := e.WithResult(written, err); began {
 		s.logExport(ctx, e, via)
 	}
 	return err

@@ -33,13 +33,13 @@ func (p Policy) Open(
 	if err != nil {
 		return nil, nil, err
 	}
-	d, err := p.applyTo(core.Unseal(gate))
+	d, err := p.applyTo(core.Unwrap(gate))
 	if err != nil {
 		_ = gate.Close() // err is the more useful error
 		return nil, nil, err
 	}
 	var public approvals.Desk
-	core.SealInto(&public, d)
+	core.WrapInto(&public, d)
 	return gate, &public, nil
 }
 

@@ -81,9 +81,9 @@ func ExportOfRequests(f approvals.Filter, tenant string) Export {
 	return e
 }
 
-// Ended returns a copy of e with the export's result. began is false if the request was rejected before any row was
-// written, in which case there is no export to log.
-func (e Export) Ended(w ExportStats, err error) (_ Export, began bool) {
+// WithResult returns a copy of e with the export's result. began is false if the request was rejected before any row
+// was written, in which case there is no export to log.
+func (e Export) WithResult(w ExportStats, err error) (_ Export, began bool) {
 	e.Rows = w.Rows
 	e.MissingAmounts = w.MissingAmounts
 	e.Interrupted = err != nil

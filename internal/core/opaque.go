@@ -2,25 +2,25 @@ package core
 
 import "github.com/pawl-go/pawl/internal/rules"
 
-// Sealed hides an internal value inside a public type. The public type embeds it under an unexported alias, and Pawl's
-// other packages read it with Unseal, so the public API needs no accessor. No cryptography is involved.
+// Opaque hides an internal value inside a public type. The public type embeds it under an unexported alias, and Pawl's
+// other packages read it with Unwrap, so the public API needs no accessor.
 //
 // It is an array instead of a struct, because go-cmp would panic at an additional unexported field when users' tests
 // compare outcomes.
-type Sealed[T any] [1]T
+type Opaque[T any] [1]T
 
-func (s Sealed[T]) unseal() T { return s[0] }
+func (s Opaque[T]) unwrap() T { return s[0] }
 
-func (s *Sealed[T]) seal(value T) { s[0] = value }
+func (s *Opaque[T]) wrap(value T) { s[0] = value }
 
-// SealInto sets the value inside a public type, such as pawl.Handler.
-func SealInto[T any](s interface{ seal(T) }, value T) { s.seal(value) }
+// WrapInto sets the value inside a public type, such as pawl.Handler.
+func WrapInto[T any](s interface{ wrap(T) }, value T) { s.wrap(value) }
 
-// Seal wraps value for embedding in a public type.
-func Seal[T any](value T) Sealed[T] { return Sealed[T]{value} }
+// Wrap hides value for embedding in a public type.
+func Wrap[T any](value T) Opaque[T] { return Opaque[T]{value} }
 
-// Unseal returns the value inside a public type, such as pawl.Gate or approvals.Desk.
-func Unseal[T any](s interface{ unseal() T }) T { return s.unseal() }
+// Unwrap returns the value inside a public type, such as pawl.Gate or approvals.Desk.
+func Unwrap[T any](s interface{ unwrap() T }) T { return s.unwrap() }
 
 // Outcome is the return type of the deprecated pawl.Outcome.Core, whose signature must stay compatible.
 type Outcome rules.Outcome

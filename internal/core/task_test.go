@@ -173,10 +173,10 @@ func TestALimitedCredentialRecoversOnlyWhatItSees(t *testing.T) {
 	o.recover()
 }
 
-// unconfirmed is a store that writes each admission, and loses its confirmation.
-type unconfirmed struct{ driver.Store }
+// lostAckStore is a store that writes each admission, and loses its confirmation.
+type lostAckStore struct{ driver.Store }
 
-func (s unconfirmed) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
+func (s lostAckStore) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
 	_, _, _ = s.Store.Admit(ctx, n)
 	return driver.Operation{}, false, driver.Errorf(driver.ErrNotConfirmed, "no response")
 }
@@ -188,7 +188,7 @@ func TestTask_LostConfirmationReleasesPermitUnlessRetryable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g, err := core.New(t.Context(), unconfirmed{store}, core.Config{Passive: true, Quiet: true}, nil)
+		g, err := core.New(t.Context(), lostAckStore{store}, core.Config{Passive: true, Quiet: true}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ func newDesk(t *testing.T, r Rule) *Desk {
 	return d
 }
 
-func person(name string, roles ...string) User {
+func newUser(name string, roles ...string) User {
 	return User{Caller: driver.Caller{Principal: name, Tenant: "a", Scopes: roles}, CanDecide: true}
 }
 
@@ -67,7 +67,7 @@ func approvalBy(p User, rule string) driver.RequestEntry {
 }
 
 func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
-	alice, bob, carol := person("alice"), person("bob"), person("carol")
+	alice, bob, carol := newUser("alice"), newUser("bob"), newUser("carol")
 	signsIn := func(p *User) { p.AuthenticatesUsers = true }
 	asked, askedByApp := pendingRequest(alice), pendingRequest(alice.withCredential("app", ""))
 	approvedByApp := pendingRequest(alice, approvalBy(bob.withCredential("app", ""), "deploy: 2 people"))
@@ -84,13 +84,13 @@ func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
 		"another person":      {k: asked, by: bob},
 		"without the right":   {k: asked, by: bob.with(func(p *User) { p.CanDecide = false }), reason: "role"},
 		"of another tenant":   {k: asked, by: bob.with(func(p *User) { p.Tenant = "b" }), reason: "role"},
-		"with the role":       {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "lead")},
-		"with another role":   {rule: Rule{Role: "lead"}, k: asked, by: person("bob", "Lead"), reason: "role"},
+		"with the role":       {rule: Rule{Role: "lead"}, k: asked, by: newUser("bob", "lead")},
+		"with another role":   {rule: Rule{Role: "lead"}, k: asked, by: newUser("bob", "Lead"), reason: "role"},
 		"a free action":       {rule: Rule{Free: true}, k: asked, by: bob, reason: "no_rule"},
 		"after the deadline":  {k: late, by: bob, reason: "expired"},
 		"the asker":           {k: asked, by: alice, reason: "own"},
 		"the asker, allowed":  {rule: Rule{SelfApproval: true}, k: asked, by: alice},
-		"the asker, in upper": {k: asked, by: person("ALICE"), reason: "own"},
+		"the asker, in upper": {k: asked, by: newUser("ALICE"), reason: "own"},
 		"the asker, of another identity provider": {
 			k: asked, by: alice.with(func(p *User) { p.IdentityProvider = "x" }), reason: "own",
 		},
@@ -126,7 +126,7 @@ func TestOnlyEligibleIndependentUsersCanDecide(t *testing.T) { // [Q3]
 func TestOnlyDistinctCurrentApprovalsCount(t *testing.T) { // [Q4] [Q7]
 	const rule = "deploy: 2 people"
 	d := newDesk(t, Rule{People: 2})
-	alice, bob, carol := person("alice"), person("bob"), person("carol")
+	alice, bob, carol := newUser("alice"), newUser("bob"), newUser("carol")
 	askedAgain := alice.newEntry(driver.Known{}, rules.EntryAsked, "")
 	for name, c := range map[string]struct {
 		k            driver.Known
@@ -135,7 +135,7 @@ func TestOnlyDistinctCurrentApprovalsCount(t *testing.T) { // [Q4] [Q7]
 		"the first yes":            {pendingRequest(alice), rules.EntryApproval, "recorded"},
 		"the last yes":             {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryApproval, "granted by bob, carol"},
 		"her second yes":           {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryApproval, "nothing"},
-		"the same, in upper case":  {pendingRequest(alice, approvalBy(person("Carol"), rule)), rules.EntryApproval, "nothing"},
+		"the same, in upper case":  {pendingRequest(alice, approvalBy(newUser("Carol"), rule)), rules.EntryApproval, "nothing"},
 		"a yes under another rule": {pendingRequest(alice, approvalBy(bob, "deploy: 3 people")), rules.EntryApproval, "recorded"},
 		"a yes before it was asked again": {
 			pendingRequest(alice, approvalBy(bob, rule), askedAgain), rules.EntryApproval, "recorded",
@@ -181,9 +181,9 @@ func (p User) withExtraNames(email, username string) User {
 
 func TestExtraNamesBlockOnlyApprovals(t *testing.T) { // [Q3]
 	const twoPeople = "deploy: 2 people"
-	alice, byEmail, byUsername := person("alice"), person("dave@example.com"), person("dave")
-	dave := person("u-1").withExtraNames("Dave@example.com", "dave")
-	otherClient := person("u-2").withExtraNames("dave@example.com", "")
+	alice, byEmail, byUsername := newUser("alice"), newUser("dave@example.com"), newUser("dave")
+	dave := newUser("u-1").withExtraNames("Dave@example.com", "dave")
+	otherClient := newUser("u-2").withExtraNames("dave@example.com", "")
 	people, err := NewPeople([]ListedUser{{Name: "okafor", Tenant: "a", OtherNames: []string{"dave@example.com"}}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -197,7 +197,7 @@ func TestExtraNamesBlockOnlyApprovals(t *testing.T) { // [Q3]
 		"the requester's email":           {pendingRequest(dave), byEmail},
 		"the requester's username":        {pendingRequest(dave), byUsername},
 		"the email in both tokens":        {pendingRequest(dave), otherClient},
-		"an email in the list":            {pendingRequest(person("okafor")), dave},
+		"an email in the list":            {pendingRequest(newUser("okafor")), dave},
 		"the requesting token's holder":   {pendingRequest(alice.withCredential("app", "dave")), dave},
 		"the approving token's holder":    {pendingRequest(dave), alice.withCredential("app", "dave")},
 		"the first approver's extra name": {pendingRequest(alice, approvalBy(dave, twoPeople)), byEmail},
@@ -231,7 +231,7 @@ func TestExtraNamesGrantNothing(t *testing.T) { // [Q3] [S1]
 	if err != nil {
 		t.Fatal(err)
 	}
-	eve := person("eve").withExtraNames("alice", "alice")
+	eve := newUser("eve").withExtraNames("alice", "alice")
 	outsider := eve.withExtraNames("nina", "nina").with(func(p *User) { p.Tenant = "hq" })
 	for name, c := range map[string]struct {
 		rule Rule
@@ -243,7 +243,7 @@ func TestExtraNamesGrantNothing(t *testing.T) { // [Q3] [S1]
 	} {
 		d := newDesk(t, c.rule)
 		d.SetPeople(people)
-		known := pendingRequest(person("alice"))
+		known := pendingRequest(newUser("alice"))
 		_, err := d.checkCanDecide(c.by, known)
 		if driver.ReasonOf(err) != "role" || d.canRead(c.by, known) {
 			t.Errorf("%s: got %v; visible: %t", name, err, d.canRead(c.by, known))
@@ -253,7 +253,7 @@ func TestExtraNamesGrantNothing(t *testing.T) { // [Q3] [S1]
 
 func TestSelfApprovalByExtraNameIsRecorded(t *testing.T) { // [Q3]
 	d := newDesk(t, Rule{SelfApproval: true})
-	known, user := pendingRequest(person("dave")), person("u-1").withExtraNames("", "dave")
+	known, user := pendingRequest(newUser("dave")), newUser("u-1").withExtraNames("", "dave")
 	step, err := d.planDecision(known, user, d.buildReview(user, known).Seen,
 		user.newEntry(known, rules.EntryApproval, ""), &warning{})
 	if got := effectOf(step); err != nil || got != "granted by u-1 (own request)" {
@@ -264,9 +264,9 @@ func TestSelfApprovalByExtraNameIsRecorded(t *testing.T) { // [Q3]
 func TestLaterListLinksStoredExtraNames(t *testing.T) { // [Q3]
 	const rule = "deploy: 3 people"
 	d := newDesk(t, Rule{People: 3})
-	known := pendingRequest(person("alice"), approvalBy(person("bob"), rule),
-		approvalBy(person("u-1").withExtraNames("a@example.com", ""), rule),
-		approvalBy(person("u-2").withExtraNames("b@example.com", ""), rule))
+	known := pendingRequest(newUser("alice"), approvalBy(newUser("bob"), rule),
+		approvalBy(newUser("u-1").withExtraNames("a@example.com", ""), rule),
+		approvalBy(newUser("u-2").withExtraNames("b@example.com", ""), rule))
 	people, err := NewPeople([]ListedUser{
 		{Name: "alice", OtherNames: []string{"a@example.com"}},
 		{Name: "bob", OtherNames: []string{"b@example.com"}},

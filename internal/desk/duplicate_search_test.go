@@ -13,7 +13,7 @@ import (
 // clock stepped back. The search cache must not hide it from the next search [Q13].
 func TestDuplicateSearchFindsLateWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, alice := newDesk(t, Rule{}), person("alice")
+		d, alice := newDesk(t, Rule{}), newUser("alice")
 		if err := d.Guard(t.Context()); err != nil {
 			t.Fatal(err)
 		}

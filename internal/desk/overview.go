@@ -49,7 +49,7 @@ func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (O
 		o.Since, o.Truncated = retained, true
 	}
 	var waits []time.Duration
-	cutAt, err := d.scanBounded(ctx, indexedPart(d.storeFilter(query)), o.Since, func(known driver.Known) {
+	truncatedAt, err := d.scanBounded(ctx, indexedPart(d.storeFilter(query)), o.Since, func(known driver.Known) {
 		if !d.canRead(query.user, known) {
 			return
 		}
@@ -64,8 +64,8 @@ func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (O
 	if err != nil {
 		return Overview{}, err
 	}
-	if !cutAt.IsZero() {
-		o.Since, o.Truncated = ScannedSince(cutAt), true
+	if !truncatedAt.IsZero() {
+		o.Since, o.Truncated = ScannedSince(truncatedAt), true
 	}
 	o.Decided = len(waits)
 	if o.Decided > 0 {
@@ -103,13 +103,13 @@ func (d *Desk) addUnstarted(ctx context.Context, query listQuery, o *Overview) e
 	filter := d.storeFilter(query)
 	filter.Stage = driver.StageApproved
 	var oldest []driver.Known
-	cutAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
+	truncatedAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
 		if d.canRead(query.user, known) {
 			o.Unstarted++
 			oldest = slices.Insert(oldest[:min(len(oldest), maxUnstartedShown-1)], 0, known)
 		}
 	})
-	o.MoreUnstarted = !cutAt.IsZero()
+	o.MoreUnstarted = !truncatedAt.IsZero()
 	for _, known := range oldest {
 		o.OldestUnstarted = append(o.OldestUnstarted, d.buildReview(query.user, known))
 	}
@@ -120,13 +120,13 @@ func (d *Desk) addUnstarted(ctx context.Context, query listQuery, o *Overview) e
 // approvals. It skips the kinds that have no rule here, and reports whether it stopped at the limits of a scan.
 func (d *Desk) ForEachOpen(
 	ctx context.Context, visit func(known driver.Known, approvals []driver.RequestEntry),
-) (cut bool, _ error) {
+) (truncated bool, _ error) {
 	if len(d.rules) == 0 {
 		return false, nil
 	}
 	for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved} {
 		filter := driver.RequestFilter{Stage: stage, Kinds: d.rules.kinds()}
-		cutAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
+		truncatedAt, err := d.scanBounded(ctx, filter, time.Time{}, func(known driver.Known) {
 			var approvals []driver.RequestEntry
 			for _, i := range selectApprovals(known, func(Approval) bool { return true }) {
 				approvals = append(approvals, known.Request.Log[i])
@@ -136,9 +136,9 @@ func (d *Desk) ForEachOpen(
 		if err != nil {
 			return false, err
 		}
-		cut = cut || !cutAt.IsZero()
+		truncated = truncated || !truncatedAt.IsZero()
 	}
-	return cut, nil
+	return truncated, nil
 }
 
 // ScannedSince returns the time to report for a scan that stopped at a row. It rounds up to a second, to hide the exact
@@ -149,7 +149,7 @@ func ScannedSince(lastRow time.Time) time.Time { return lastRow.Truncate(time.Se
 // first, it returns the submission time of the first request that it omits.
 func (d *Desk) scanBounded(
 	ctx context.Context, filter driver.RequestFilter, since time.Time, visit func(driver.Known),
-) (cutAt time.Time, _ error) {
+) (truncatedAt time.Time, _ error) {
 	stop := errors.New("the scan has ended")
 	requests, size := 0, 0
 	err := d.forEachInStore(ctx, filter, func(known driver.Known) error {
@@ -159,14 +159,14 @@ func (d *Desk) scanBounded(
 		case known.Request.AskedAt.Before(since):
 			return stop
 		case requests > maxSummarizedRequests || size > maxSummarizedBytes:
-			cutAt = known.Request.AskedAt
+			truncatedAt = known.Request.AskedAt
 			return stop
 		}
 		visit(known)
 		return nil
 	})
 	if errors.Is(err, stop) {
-		return cutAt, nil
+		return truncatedAt, nil
 	}
-	return cutAt, err
+	return truncatedAt, err
 }

@@ -64,7 +64,7 @@ func (all ruleSet) applyQuota(i driver.Intent, r rule, quota quotaState) (rule, 
 	case quota == quotaUnchecked:
 		return r, errNeedsQuotaSlot
 	}
-	next, err := all.ruleAfterQuota(i)
+	next, err := all.ruleWhenQuotaIsFull(i)
 	if err != nil {
 		return r, errRefused("per_day",
 			"%d actions of the kind %s were approved in the last 24 hours, which is the limit, "+

@@ -176,8 +176,8 @@ func (all ruleSet) ruleFor(i driver.Intent) (rule, error) {
 		i.Kind)
 }
 
-// ruleAfterQuota is like ruleFor, but skips the auto-approval rules that have a daily quota.
-func (all ruleSet) ruleAfterQuota(i driver.Intent) (rule, error) {
+// ruleWhenQuotaIsFull is like ruleFor, but skips the auto-approval rules that have a daily quota.
+func (all ruleSet) ruleWhenQuotaIsFull(i driver.Intent) (rule, error) {
 	return slices.DeleteFunc(slices.Clone(all), func(r rule) bool { return r.PerDay > 0 }).ruleFor(i)
 }
 

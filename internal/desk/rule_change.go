@@ -15,7 +15,7 @@ import (
 // first.
 func (all ruleSet) requiredRules(req *driver.Request) ([]rule, error) {
 	// A pending request has no quota slot, so skip the auto-approval rules with a quota, unless no other rule applies.
-	current, err := all.ruleAfterQuota(req.Intent)
+	current, err := all.ruleWhenQuotaIsFull(req.Intent)
 	if err != nil {
 		current, err = all.ruleFor(req.Intent)
 	}
@@ -39,7 +39,7 @@ func (all ruleSet) requiredRules(req *driver.Request) ([]rule, error) {
 func (all ruleSet) ruleForReopening(req *driver.Request, current rule) rule {
 	// A request that once required approvers isn't auto-approved just because quota is available again.
 	if current.PerDay > 0 && rules.LastEntryWithRule(req.Log).People > 0 {
-		if next, err := all.ruleAfterQuota(req.Intent); err == nil {
+		if next, err := all.ruleWhenQuotaIsFull(req.Intent); err == nil {
 			current = next
 		}
 	}

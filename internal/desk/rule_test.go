@@ -76,7 +76,7 @@ func TestInvalidRulesAreRejected(t *testing.T) {
 		"its limit is":                {{Kind: "k", UpTo: "1,000 USD"}},
 		"an auto-approval rule can't": {{Kind: "k", Free: true, Role: "lead"}},
 		"it requires 11 approvers":    {{Kind: "k", People: maxApprovers + 1}},
-		"start_within":            {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
+		"start_within":                {{Kind: "k", StartWithin: longestGrant + time.Microsecond}},
 		"on pending requests":         {{Kind: "k", MaxWaiting: -1}},
 		"its role has":                {{Kind: "k", Role: "lead "}},
 		"for the same actions":        {{Kind: "k", UpTo: "5"}, {Kind: "k", UpTo: "5.00"}},

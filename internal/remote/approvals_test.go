@@ -23,8 +23,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// office has an in-memory server, which runs on the test's clock, and a client for it.
-type office struct {
+// fixture has an in-memory server, which runs on the test's clock, and a client for it.
+type fixture struct {
 	t      *testing.T
 	api    *service.API
 	desk   *approvals.Desk
@@ -39,9 +39,9 @@ type office struct {
 	requests, questions, open atomic.Int32
 }
 
-func newOffice(t *testing.T) *office {
+func newFixture(t *testing.T) *fixture {
 	const token = "token-0123456789abcdef"
-	o := &office{t: t, closed: make(chan struct{}), cutAfter: time.Hour}
+	o := &fixture{t: t, closed: make(chan struct{}), cutAfter: time.Hour}
 	quiet := slog.New(slog.DiscardHandler)
 	store, err := memstore.New(nil)
 	must.Succeed(o.t, err)
@@ -63,7 +63,7 @@ func newOffice(t *testing.T) *office {
 	return o
 }
 
-func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
+func (o *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	o.requests.Add(1)
 	if r.Method == http.MethodPost && r.URL.Path == "/v1/approvals" {
 		o.questions.Add(1)
@@ -92,7 +92,7 @@ func (o *office) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func (o *office) ask(wait string) error {
+func (o *fixture) ask(wait string) error {
 	_, err := o.client.Ask(o.t.Context(), api.Ask{
 		ID: "d", Intent: api.Intent{Kind: "mcp.call", Details: []byte("{}")}, Wait: must.Value(api.ParseWait(wait)),
 	})
@@ -100,7 +100,7 @@ func (o *office) ask(wait string) error {
 }
 
 // answerAfter has Bob answer the only request.
-func (o *office) answerAfter(d time.Duration, yes bool) {
+func (o *fixture) answerAfter(d time.Duration, yes bool) {
 	answer := o.desk.Deny
 	if yes {
 		answer = o.desk.Approve
@@ -117,7 +117,7 @@ func (o *office) answerAfter(d time.Duration, yes bool) {
 	})
 }
 
-func (o *office) wantRequests(most int32) {
+func (o *fixture) wantRequests(most int32) {
 	o.t.Helper()
 	o.t.Logf("%d requests", o.requests.Load())
 	if o.requests.Load() > most {
@@ -127,7 +127,7 @@ func (o *office) wantRequests(most int32) {
 
 func TestAskIsNotConfirmedAfterItsTokenIsRotated(t *testing.T) { // [C2]
 	synctest.Test(t, func(t *testing.T) {
-		o := newOffice(t)
+		o := newFixture(t)
 		time.AfterFunc(time.Second, func() { o.rotated.Store(true) })
 		err := o.ask("1h")
 		if driver.ClassOf(err) != driver.ErrNotConfirmed || !strings.Contains(err.Error(), "bearer token") {
@@ -140,34 +140,34 @@ func TestAskIsNotConfirmedAfterItsTokenIsRotated(t *testing.T) { // [C2]
 func TestAskUsesLongPolls(t *testing.T) {
 	for _, c := range []struct {
 		name                string
-		prepare             func(*office)
+		prepare             func(*fixture)
 		want                error
 		requests, questions int32
 	}{
-		{"approved", func(o *office) { o.answerAfter(time.Minute, true) }, nil, 6, 2},
-		{"denied", func(o *office) { o.answerAfter(time.Minute, false) }, pawl.ErrRefused, 6, 2},
-		{"expired, and not renewed", func(*office) {}, pawl.ErrExpired, 8, 1},
-		{"an older server", func(o *office) {
+		{"approved", func(o *fixture) { o.answerAfter(time.Minute, true) }, nil, 6, 2},
+		{"denied", func(o *fixture) { o.answerAfter(time.Minute, false) }, pawl.ErrRefused, 6, 2},
+		{"expired, and not renewed", func(*fixture) {}, pawl.ErrExpired, 8, 1},
+		{"an older server", func(o *fixture) {
 			o.older = true
 			o.answerAfter(time.Minute, true)
 		}, nil, 67, 2},
-		{"a proxy that ends long polls", func(o *office) {
+		{"a proxy that ends long polls", func(o *fixture) {
 			o.cutAfter = 5 * time.Second
 			o.answerAfter(time.Minute, true)
 		}, nil, 25, 2},
-		{"a proxy without a route during a restart", func(o *office) {
+		{"a proxy without a route during a restart", func(o *fixture) {
 			time.AfterFunc(15*time.Second, func() { o.noRoute.Store(true) })
 			time.AfterFunc(25*time.Second, func() { o.noRoute.Store(false) })
 			o.answerAfter(time.Minute, true)
 		}, nil, 25, 2},
-		{"the client is closed", func(o *office) {
+		{"the client is closed", func(o *fixture) {
 			time.AfterFunc(time.Second, func() { close(o.closed) })
 			o.answerAfter(10*time.Second, true) // the long poll would see it
 		}, pawl.ErrPending, 3, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := newOffice(t)
+				o := newFixture(t)
 				c.prepare(o)
 				if err := o.ask("1h"); !errors.Is(err, c.want) {
 					t.Errorf("got %v, want %v", err, c.want)
@@ -182,7 +182,7 @@ func TestAskUsesLongPolls(t *testing.T) {
 }
 
 // holder returns what pawl mcp --server and mcpgate.Connect run on.
-func (o *office) holder() *toolcall.Holder {
+func (o *fixture) holder() *toolcall.Holder {
 	options := toolcall.Options{Name: "billing", Wait: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
 	h, err := toolcall.New(o.t.Context(), o.client, options)
 	must.Succeed(o.t, err)
@@ -191,7 +191,7 @@ func (o *office) holder() *toolcall.Holder {
 	return h
 }
 
-func (o *office) callTool(h *toolcall.Holder, amount int) string {
+func (o *fixture) callTool(h *toolcall.Holder, amount int) string {
 	params := toolcall.Object{
 		"name": toolcall.JSON("credit"), "arguments": toolcall.JSON(map[string]int{"amount": amount}),
 	}
@@ -213,7 +213,7 @@ func TestHeldCallUsesLongPolls(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := newOffice(t)
+				o := newFixture(t)
 				o.older = c.older
 				if c.denied {
 					o.answerAfter(5*time.Second, false)
@@ -230,7 +230,7 @@ func TestHeldCallUsesLongPolls(t *testing.T) {
 
 func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOffice(t)
+		o := newFixture(t)
 		const most = 32
 		o.client.pollSlots = make(chan struct{}, most)
 		h := o.holder()
@@ -254,7 +254,7 @@ func TestManyHeldCallsKeepFewRequestsOpen(t *testing.T) {
 // Many clients can share one credential, so only the server sees all of their long polls.
 func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOffice(t)
+		o := newFixture(t)
 		if err := o.ask(""); !errors.Is(err, pawl.ErrPending) {
 			t.Fatal(err)
 		}
@@ -277,7 +277,7 @@ func TestWaitingLeavesHalfOfTheQuota(t *testing.T) {
 // Whenever one client's requesters arrive, their subsequent polls start at a few shared times.
 func TestLongPollsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := newOffice(t)
+		o := newFixture(t)
 		var askers sync.WaitGroup
 		for range 100 {
 			askers.Go(func() {

@@ -15,7 +15,7 @@ import (
 // The server writes each < as six bytes, so a page of 100 of these requests would be more than a client reads.
 func TestPagesOfLargeCallsFitIntoAResponse(t *testing.T) {
 	const calls = 18
-	o := newOffice(t)
+	o := newFixture(t)
 	details := `{"a":"` + strings.Repeat(`\u003c`, 128<<10-8) + `"}` // Go's encoding/json sends them like this too
 	for i := range calls {
 		ask := api.Ask{ID: fmt.Sprint("call-", i), Intent: api.Intent{Kind: "mcp.call", Details: []byte(details)}}

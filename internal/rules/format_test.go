@@ -12,7 +12,7 @@ import (
 
 func TestFormatOfLargeResult(t *testing.T) {
 	out := Outcome{Type: OutcomeSucceeded, Result: make([]byte, 100_000)}.Bounded()
-	formattest.Frozen(t, string(out.Result),
+	formattest.WantBytes(t, string(out.Result),
 		`{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
 }
 
@@ -22,16 +22,16 @@ func TestFormatOfDifference(t *testing.T) {
 	o := driver.Operation{Status: driver.Admitted, Intent: approved}
 	ob := Observation{Intent: reported, Outcome: Outcome{Type: OutcomeSucceeded}}
 	log := Observe(o, ob, false, time.Time{}).Entries
-	formattest.Frozen(t, log[0].Reason, `another intent: refund {"amount":"<2>","note":null}`)
-	formattest.Frozen(t, HistoryReason(log[0]), "another intent")
-	formattest.Frozen(t, Difference(log).Kind, "refund")
-	formattest.Frozen(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
+	formattest.WantBytes(t, log[0].Reason, `another intent: refund {"amount":"<2>","note":null}`)
+	formattest.WantBytes(t, HistoryReason(log[0]), "another intent")
+	formattest.WantBytes(t, Difference(log).Kind, "refund")
+	formattest.WantBytes(t, Difference(log).Details, `{"amount":"<2>","note":null}`)
 }
 
 func TestFormatOfAnotherCaller(t *testing.T) {
 	ob := Observation{For: ObservedCaller{Tenant: new("acme")}, Outcome: Outcome{Type: OutcomeSucceeded}}
 	log := Observe(driver.Operation{Status: driver.Admitted}, ob, false, time.Time{}).Entries
-	formattest.Frozen(t, log[0].Reason, "another caller: the tenant is \"acme\", not \"\"\nanother intent")
+	formattest.WantBytes(t, log[0].Reason, "another caller: the tenant is \"acme\", not \"\"\nanother intent")
 }
 
 func TestFormatOfEffects(t *testing.T) {
@@ -55,13 +55,13 @@ func TestFormatOfEffects(t *testing.T) {
 	} {
 		o := driver.Operation{Status: c.status, Result: success.Result}
 		log := Observe(o, Observation{Outcome: c.outcome}, !c.otherIntent, time.Time{}).Entries
-		formattest.Frozen(t, log[0].Type, "observation")
-		formattest.Frozen(t, log[0].Effect, c.want)
+		formattest.WantBytes(t, log[0].Type, "observation")
+		formattest.WantBytes(t, log[0].Effect, c.want)
 	}
 }
 
 func TestFormatOfVoid(t *testing.T) {
-	formattest.Frozen(t, VoidOf("bob", "left"), "the yes of bob is void: left")
+	formattest.WantBytes(t, VoidOf("bob", "left"), "the yes of bob is void: left")
 	log := []driver.RequestEntry{
 		{Type: EntryApproval, By: "bob"},
 		{Type: EntryApproval, By: "bobby"},
@@ -70,19 +70,19 @@ func TestFormatOfVoid(t *testing.T) {
 		{Type: EntryApproval, By: "bob"},
 		{Type: EntryVoided, Why: "the yes of bob is void", Rule: "third"},
 	}
-	formattest.Frozen(t,
+	formattest.WantBytes(t,
 		findInvalidatedRule(log, 0)+" "+findInvalidatedRule(log, 1)+" "+findInvalidatedRule(log, 4),
 		"first second third")
 }
 
 func TestFormatOfAdminLog(t *testing.T) {
-	formattest.Frozen(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings,
+	formattest.WantBytes(t, AdminErase+" "+AdminRelease+" "+AdminInvalidate+" "+AdminTimings,
 		"erase release invalidate-grants change-timings")
-	formattest.Frozen(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
+	formattest.WantBytes(t, driver.Identity{Secret: [32]byte{1}}.HashTenant("acme"), "c9ee73ca36da57826ab27da7079876cf")
 }
 
 func TestFormatOfProviderID(t *testing.T) {
 	const stored = "the provider has no final outcome yet: its status is pending; the provider's ID is re_1"
-	formattest.Frozen(t, WithProviderID(Pending("its status is pending"), "re_1"), stored)
-	formattest.Frozen(t, ProviderID(stored), "re_1")
+	formattest.WantBytes(t, WithProviderID(Pending("its status is pending"), "re_1"), stored)
+	formattest.WantBytes(t, ProviderID(stored), "re_1")
 }

@@ -26,7 +26,7 @@ func TestOnlyTheCurrentOwnerEscalates(t *testing.T) { // [O1]
 }
 
 func TestFormerOwnerOwesAReportOnlyForItsOwnPermit(t *testing.T) { // [C3]
-	op := takenOver(1).Operation
+	op := takenOverRow(1).Operation
 	if stranger := (rules.Owner{Fence: 7}); !first.OwesReport(op) || stranger.OwesReport(op) {
 		t.Errorf("the permit's holder owes a report: %v; another: %v", first.OwesReport(op), stranger.OwesReport(op))
 	}

@@ -87,8 +87,8 @@ type state struct {
 	idReported      bool // a report with the provider's ID has reached the store
 }
 
-// begins returns when an owner's ownership begins. No two begin together.
-func begins(owner int) time.Time { return begin.Add(time.Duration(owner) * time.Hour) }
+// leaseStart returns when an owner's ownership begins. No two begin together.
+func leaseStart(owner int) time.Time { return begin.Add(time.Duration(owner) * time.Hour) }
 
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
@@ -97,13 +97,13 @@ func (s state) now() time.Time {
 	for latest < 2 && s.owners[latest+1].fence > 0 {
 		latest++
 	}
-	return begins(latest).Add(time.Minute)
+	return leaseStart(latest).Add(time.Minute)
 }
 
 func (s state) operation() driver.Operation {
 	now := s.now()
 	o := driver.Operation{
-		Status: s.row.status, Fence: uint64(s.row.fence), OwnedSince: begins(int(s.row.since)),
+		Status: s.row.status, Fence: uint64(s.row.fence), OwnedSince: leaseStart(int(s.row.since)),
 		Standing: int(s.row.standing), Permitted: uint64(s.row.permitted),
 		LeaseUntil: now, RecoverAt: now, CallBy: now,
 	}
@@ -199,7 +199,7 @@ func (s state) events(r ruleSet, p timings.Provider, add next) {
 			s.addCallEvents(i, r, p, add)
 		} else if s.owners[i-1].fence > 0 {
 			add(i+1, "takes over", func(s *state) {
-				c, _ := rules.TakeOver(s.operation(), 2*time.Hour, "recovery", begins(i))
+				c, _ := rules.TakeOver(s.operation(), 2*time.Hour, "recovery", leaseStart(i))
 				if c.Write {
 					s.owners[i] = owner{fence: uint8(c.Next.Fence), first: c.Next.Standing == 0}
 					s.apply(c, nil)
@@ -265,7 +265,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p timings.Provider, add next) {
 }
 
 func (s state) owner(i int) rules.Owner {
-	return rules.Owner{Fence: uint64(s.owners[i].fence), Since: begins(i)}
+	return rules.Owner{Fence: uint64(s.owners[i].fence), Since: leaseStart(i)}
 }
 
 // addCallEvents adds what can happen to the calls of an owner.

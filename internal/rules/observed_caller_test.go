@@ -61,7 +61,7 @@ func namings() []naming {
 // proven about that case holds here too.
 func findObserverBug(observe observer) string {
 	for status := driver.Admitted; status <= driver.Revoked; status += 10 {
-		r := takenOver(1)
+		r := takenOverRow(1)
 		r.Status, r.Caller = status, alice()
 		for _, out := range []rules.Outcome{outcome(succeeded, "SECRET"), outcome(failed, "no"), outcome(unknown, "")} {
 			for _, n := range namings() {
@@ -125,7 +125,7 @@ func TestEveryWrongObserverIsCaught(t *testing.T) {
 }
 
 func TestConflictShowsWhichFieldsDiffer(t *testing.T) {
-	r := takenOver(1)
+	r := takenOverRow(1)
 	r.Caller, r.Intent = alice(), driver.Intent{Kind: "refund", Details: `{"amount":"1"}`}
 	c := correctObserver(r.Operation, rules.Observation{
 		Intent: driver.Intent{Kind: "refund", Details: `{"amount":"2"}`},

@@ -104,8 +104,8 @@ func (s omissionSearch) inspectStruct(v reflect.Value, depth int) error {
 				return fmt.Errorf("in %s, %w", f.goName, err)
 			}
 		case fate == fieldLost || hasOnlyHiddenData:
-			isInKind := value.Kind() == reflect.String && slices.Contains(kindParts(s.kind), value.String())
-			if !value.IsZero() && !isInKind && !s.onlyWarns {
+			valueIsPartOfKind := value.Kind() == reflect.String && slices.Contains(kindParts(s.kind), value.String())
+			if !value.IsZero() && !valueIsPartOfKind && !s.onlyWarns {
 				return fmt.Errorf("JSON omits the field %s of %v; %s", f.goName, v.Type(), omittedFieldAdvice)
 			}
 		case fate != fieldHarmless: // don't read the value, which another goroutine may be changing

@@ -21,7 +21,7 @@ type row struct {
 
 var first = rules.Owner{Fence: 1, Since: begin}
 
-func takenOver(standing int) *row {
+func takenOverRow(standing int) *row {
 	r := &row{Operation: driver.Operation{
 		Status: driver.Admitted, Fence: 1, OwnedSince: begin, LeaseUntil: begin, RecoverAt: begin,
 		CallBy: begin.Add(time.Hour), Standing: standing, Permitted: 1,
@@ -116,7 +116,7 @@ func TestReportsDetermineStatusResultAndMarks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for times := 1; times <= 2; times++ {
-				r := takenOver(c.standing)
+				r := takenOverRow(c.standing)
 				for _, report := range c.reports {
 					for range times {
 						_ = report(r)
@@ -153,12 +153,12 @@ func TestCase_CE12_EveryOrderOfReportsEndsAlike(t *testing.T) { // [M4]
 				}
 			}
 		}
-		extend(0, *takenOver(standing))
+		extend(0, *takenOverRow(standing))
 	}
 }
 
 func TestCase_CE10_CE13_TheLogIsBoundedAndCounted(t *testing.T) { // [M6, M9]
-	r := takenOver(1)
+	r := takenOverRow(1)
 	for range 10_000 {
 		_ = webhook(rules.OutcomeAbsent, "", true)(r)
 	}
@@ -173,7 +173,7 @@ func TestCase_CE10_CE13_TheLogIsBoundedAndCounted(t *testing.T) { // [M6, M9]
 }
 
 func TestNothingChangesARevokedGrant(t *testing.T) {
-	r := takenOver(0)
+	r := takenOverRow(0)
 	r.Status = driver.Revoked
 	for _, report := range []report{
 		owner2(succeeded, "cr_1"), webhook(failed, "no", true),
@@ -202,7 +202,7 @@ func TestNotSentReleasesOnlyTheOwnersPermit(t *testing.T) {
 			return r.apply(rules.Permit(r.Operation, rules.OwnerOf(r.Operation), promise, r.now))
 		}, 1},
 	} {
-		r := takenOver(c.standing)
+		r := takenOverRow(c.standing)
 		r.Permitted = c.permitted
 		if c.before != nil {
 			_ = c.before(r)
@@ -218,7 +218,7 @@ func TestNotSentReleasesOnlyTheOwnersPermit(t *testing.T) {
 
 func TestRecordedStateNeverRegresses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := takenOver(rapid.IntRange(0, 2).Draw(t, "standing"))
+		r := takenOverRow(rapid.IntRange(0, 2).Draw(t, "standing"))
 		owners := []rules.Owner{first}
 		for range rapid.IntRange(1, 200).Draw(t, "calls") {
 			out := outcome(rules.OutcomeType(rapid.IntRange(0, 4).Draw(t, "outcome")),

@@ -34,7 +34,7 @@ func TestFormerOwnersFailureNeedsThePermit(t *testing.T) { // [C3, M3]
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := takenOver(c.firstPermits)
+			r := takenOverRow(c.firstPermits)
 			for _, report := range append(c.before, owner1(failed, "gave up")) {
 				if err := report(r); err != nil {
 					t.Fatal(err)
@@ -67,7 +67,7 @@ func TestLookupDoesNotSettleAConflict(t *testing.T) { // [M10]
 		"a webhook names the right caller":  {webhookFor("", succeeded, "cr_1"), driver.Succeeded},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := takenOver(1)
+			r := takenOverRow(1)
 			for _, report := range []report{webhookFor("8", succeeded, "cr_8"), c.report} {
 				if err := report(r); err != nil {
 					t.Fatal(err)

@@ -33,7 +33,7 @@ func TestDiagramOfStatuses(t *testing.T) {
 	for from := driver.Admitted; from <= driver.Revoked; from += 10 {
 		for standing := range 3 {
 			for _, event := range events {
-				r := takenOver(standing)
+				r := takenOverRow(standing)
 				r.Status = from
 				_ = event(r) // a refusal changes nothing
 				if r.Status != from {

@@ -32,7 +32,7 @@ func traceTools(d time.Duration, worlds ...*fixture) (trace func() string) {
 		events = append(events, fmt.Sprintf(format, Fields(params["arguments"])["n"]))
 	}
 	for _, w := range worlds {
-		w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
+		w.setTool(func(_ context.Context, params Object) (jsontext.Value, error) {
 			record("<%s", params)
 			time.Sleep(d)
 			record("%s>", params)
@@ -65,15 +65,16 @@ func TestProcessesKeepOneOrderAndRunTheirOwnCalls(t *testing.T) { // [T1]
 				ids = append(ids, receiver.call("waiting", "write", arguments).id)
 				received[receiver] = append(received[receiver], arguments)
 			}
-			w.pass(time.Duration(random.IntN(2)) * scanInterval)
+			w.advanceTime(time.Duration(random.IntN(2)) * scanInterval)
 			for _, id := range ids {
-				w.pass(time.Duration(random.IntN(2)*random.IntN(3000)) * time.Millisecond)
+				w.advanceTime(time.Duration(random.IntN(2)*random.IntN(3000)) * time.Millisecond)
 				w.approve(id)
 			}
-			w.pass(2 * time.Minute)
+			w.advanceTime(2 * time.Minute)
 			w.equal(fmt.Sprint("seed ", seed), trace(), "<1 1> <2 2> <3 3> <4 4>")
 			for _, each := range worlds {
-				w.equal(fmt.Sprint("a process's calls with seed ", seed), each.ran(), strings.Join(received[each], " "))
+				w.equal(fmt.Sprint("a process's calls with seed ", seed), each.callArgs(),
+					strings.Join(received[each], " "))
 			}
 		})
 	}
@@ -87,7 +88,7 @@ func TestCallWaitsForOneThatNoScanHasSeen(t *testing.T) { // [T1]
 		trace := traceTools(10*time.Second, w, other)
 		w.call("admitted", "credit", `{"amount":1,"n":1}`)
 		other.call("approved", "credit", `{"amount":1,"n":2}`)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.equal("the calls", trace(), "<1 1> <2 2>")
 	})
 }
@@ -110,11 +111,11 @@ func TestIdleProcessAdoptsNothingWhileAToolRuns(t *testing.T) { // [T1]
 			defer idle.stop()
 			trace := traceTools(c.length, w, idle)
 			w.approve(ids[c.first])
-			w.pass(2 * time.Second)
+			w.advanceTime(2 * time.Second)
 			w.approve(ids[1-c.first])
-			w.pass(3 * c.length)
+			w.advanceTime(3 * c.length)
 			w.equal(name, trace(), c.want)
-			w.equal(name+": adopted", idle.ran(), "")
+			w.equal(name+": adopted", idle.callArgs(), "")
 		})
 	}
 }
@@ -139,11 +140,11 @@ func TestCallBehindAnInterruptedOneIsNotAdopted(t *testing.T) { // [T5]
 			w.respondWhenCanceled(nil, context.Canceled)
 			ids, _ := w.askInOrder(2)
 			w.approve(ids...)
-			w.pass(3 * time.Minute)
-			w.behave(nil)
+			w.advanceTime(3 * time.Minute)
+			w.setTool(nil)
 			w.wrap = nil
 			w.start()
-			w.pass(20 * time.Minute)
+			w.advanceTime(20 * time.Minute)
 			w.runDespite(ids[1], "credit", `{"amount":1}`)
 			w.call("succeeded", "credit", `{"amount":2}`)
 			w.runDespite(ids[0], "write", `{"n":2}`)
@@ -157,11 +158,11 @@ func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
 		w.respondWhenCanceled(nil, context.Canceled)
 		ids, _ := w.askInOrder(2)
 		w.approve(ids...)
-		w.pass(3 * time.Minute)
-		w.behave(nil)
+		w.advanceTime(3 * time.Minute)
+		w.setTool(nil)
 		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
 		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.runDespite(ids[0], "write", `{"n":2}`)
 	})
 }
@@ -173,9 +174,9 @@ func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
 		w.options.Origin = "another"
 		w.start()
 		w.approve(ids[0], w.call("waiting", "write", `{"n":2}`).id)
-		w.pass(2 * adoptionGrace)
+		w.advanceTime(2 * adoptionGrace)
 		w.runDespite(ids[0], "write", `{"n":2}`)
-		w.equal("the calls", w.ran(), `{"n":2}`)
+		w.equal("the calls", w.callArgs(), `{"n":2}`)
 		w.call("succeeded", "write", `{"n":1}`)
 	})
 }

@@ -22,13 +22,13 @@ func TestToolGetsTheFieldOrderOfTheFirstCall(t *testing.T) {
 		const written = `{"table": "t", "pawl_again": "", "keys": {"tenant": 1.0, "created": -1}, ` +
 			`"rows": [{"z": 1, "a": "\u0041"}]}`
 		id := w.call("waiting", "write", written).id
-		w.has(string(w.review(id).Details), first)
+		w.wantText(string(w.review(id).Details), first)
 		const sorted = `{"keys":{"created":-1,"tenant":1},"rows":[{"a":"A","z":1}],"table":"t"}`
 		w.equal("another order", w.call("waiting", "write", sorted).id, id)
 		w.stop()
 		w.approve(id)
 		w.call("succeeded", "write", sorted)
-		w.equal("the call", w.ran(), first)
+		w.equal("the call", w.callArgs(), first)
 	})
 }
 
@@ -46,19 +46,19 @@ func TestListedMetaIsPartOfTheCall(t *testing.T) {
 		w.equal("a call without the name", w.withMeta(`{"progressToken":1}`).id, plain)
 		a, b := w.withMeta(`{"tenant":"a"}`).id, w.withMeta(`{"tenant":"b"}`).id
 		w.equal("three requests", len(slices.Compact([]string{plain, a, b})), 3)
-		w.has(string(w.review(b).Details), `"meta":{"tenant":"b"}`)
-		w.lacks(w.review(b).Why, "Warning")
+		w.wantText(string(w.review(b).Details), `"meta":{"tenant":"b"}`)
+		w.wantNoText(w.review(b).Why, "Warning")
 
 		// Only a holder that passes the name on may run the call.
 		w.options.Meta = nil
 		w.start()
 		w.approve(b)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.equal("the status", w.review(b).Status, "approved")
 		w.options.Meta = []string{"tenant"}
 		w.start()
-		w.pass(time.Minute)
-		w.has(w.firstMeta(), `"tenant":"b"`, MetaOperation)
+		w.advanceTime(time.Minute)
+		w.wantText(w.firstMeta(), `"tenant":"b"`, MetaOperation)
 	})
 }
 
@@ -68,10 +68,10 @@ func TestUnlistedMetaGetsAWarning(t *testing.T) {
 			`"io.modelcontextprotocol/logLevel":"info"}`).id
 		w.equal("the warning", w.review(id).Why, `Warning: the call has "tenant" in _meta, which the tool won't get.`)
 		w.approve(id)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.stop()
-		w.has(w.log.String(), "Options.Meta", "tenant")
-		w.lacks(w.log.String()+w.firstMeta(), "secret")
+		w.wantText(w.log.String(), "Options.Meta", "tenant")
+		w.wantNoText(w.log.String()+w.firstMeta(), "secret")
 	})
 }
 
@@ -80,7 +80,7 @@ func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
 		large := strings.Repeat("x", 70000)
 		w.respond(text(large), nil)
 		w.approve(w.call("waiting", "write", writeA).id)
-		w.pass(30 * time.Minute)
+		w.advanceTime(30 * time.Minute)
 
 		canceled, cancel := context.WithCancel(w.Context())
 		cancel()
@@ -89,7 +89,7 @@ func TestLateResultIsDeliveredOnceAndWhole(t *testing.T) {
 		first := w.call("succeeded", "write", writeA)
 		w.equal("the whole result, without a note", first.text == large, true)
 		w.equal("a repeat", first.repeat, false)
-		w.has(w.call("succeeded", "write", writeA).text, "is a duplicate", "too large to keep")
+		w.wantText(w.call("succeeded", "write", writeA).text, "is a duplicate", "too large to keep")
 	})
 }
 
@@ -116,7 +116,7 @@ func TestUndeliveredResultsAreBounded(t *testing.T) {
 func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 	for want, result := range map[string]jsontext.Value{"succeeded": text("late"), open: toolError("canceled")} {
 		withFixture(t, func(w *fixture) {
-			w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+			w.setTool(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 				<-ctx.Done()
 				return nil, &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
 					time.Sleep(10 * time.Minute)
@@ -124,12 +124,12 @@ func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) { // [M3]
 				}}
 			})
 			w.approve(w.call("waiting", "write", writeA).id)
-			w.pass(5 * time.Minute)
-			w.has(w.call(open, "write", writeA).text, "too late")
-			w.pass(10 * time.Minute)
+			w.advanceTime(5 * time.Minute)
+			w.wantText(w.call(open, "write", writeA).text, "too late")
+			w.advanceTime(10 * time.Minute)
 			r := w.call(want, "write", writeA)
 			w.equal("the first delivery", r.text == "late", want == "succeeded")
-			w.lacks(r.text, againArgument)
+			w.wantNoText(r.text, againArgument)
 		})
 	}
 }
@@ -139,7 +139,7 @@ func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) {
 		for _, delay := range []time.Duration{0, 10 * time.Minute} { // before the retry, and after it
 			withFixture(t, func(w *fixture) {
 				w.options.Idempotent = []string{"write"}
-				w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+				w.setTool(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 					w.respond(retryResult, nil)
 					<-ctx.Done()
 					return nil, &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
@@ -149,7 +149,7 @@ func TestLateSuccessOfAnIdempotentToolCountsUnlessARetrySucceeds(t *testing.T) {
 				})
 				id := w.call("waiting", "write", writeA).id
 				w.approve(id)
-				w.pass(15 * time.Minute)
+				w.advanceTime(15 * time.Minute)
 				w.equal("the result", w.call("succeeded", "write", writeA).text, want)
 				op := must.Value(w.gate.Get(w.Context(), w.review(id).OperationID, pawl.Caller{Principal: Agent}))
 				w.equal("a suspected duplicate", op.DuplicateSuspected, false)
@@ -162,12 +162,12 @@ func TestErrorKeepsItsCodeAndData(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		w.respond(nil, &Error{Code: 4711, Message: "no account", Data: []byte(`{"field":"account"}`)})
 		w.approve(w.call("waiting", "write", writeA).id)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		r := w.call(open, "write", writeA)
-		w.has(r.text, "4711", `{"field":"account"}`)
+		w.wantText(r.text, "4711", `{"field":"account"}`)
 		const want = `{"code":4711,"message":"no account","data":{"field":"account"}}`
 		w.equal("the error", string(Fields(r.result["_meta"])["pawl/error"]), want)
-		w.has(w.call(open, "write", writeA).text, "code 4711: no account")
+		w.wantText(w.call(open, "write", writeA).text, "code 4711: no account")
 	})
 }
 
@@ -179,13 +179,13 @@ func TestClientGetsTheAddressForSigningIn(t *testing.T) {
 			w.respond(nil, signIn)
 			id := w.call("waiting", "write", writeA).id
 			w.approve(id)
-			w.pass(time.Minute)
+			w.advanceTime(time.Minute)
 			w.equal("the error", w.try("write", writeA).err, error(signIn))
 			w.equal("the status", w.review(id).Status, status)
-			w.lacks(w.review(id).Reason, "accounts.example")
+			w.wantNoText(w.review(id).Reason, "accounts.example")
 
 			// The client retries the call by itself, without pawl_again.
-			w.behave(nil)
+			w.setTool(nil)
 			w.run("succeeded", "write", writeA)
 		})
 	}
@@ -196,7 +196,7 @@ func TestRejectedCallFailsOnlyWithErrorMeansFailed(t *testing.T) {
 		withFixture(t, func(w *fixture) {
 			w.options.ErrorMeansFailed = errorMeansFailed
 			w.respond(nil, &Error{Code: CodeInternal, Message: "HTTP status 429", Status: 429})
-			w.has(w.review(w.run(status, "write", writeA).id).Reason, "429")
+			w.wantText(w.review(w.run(status, "write", writeA).id).Reason, "429")
 		})
 	}
 }
@@ -215,9 +215,9 @@ func askTwice(_ context.Context, params Object) (jsontext.Value, error) {
 
 func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		w.behave(askTwice)
+		w.setTool(askTwice)
 		w.approve(w.call("waiting", "write", writeA).id)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		answer := func(question reply, with string) reply {
 			params := paramsOf("write", writeA)
 			params["requestState"] = question.result["requestState"]
@@ -227,7 +227,7 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 		first := w.try("write", writeA)
 		w.equal("after the client dropped it", string(w.try("write", writeA).result["inputRequests"]), `{"q":{}}`)
 		changed := reply{result: Object{"requestState": JSON(Read[string](first.result["requestState"]) + "0")}}
-		w.has(fmt.Sprint(answer(changed, "one").err), "send it unchanged")
+		w.wantText(fmt.Sprint(answer(changed, "one").err), "send it unchanged")
 		second := answer(first, "one")
 		w.equal("after a repeated answer", string(answer(first, "one").result["inputRequests"]), `{"q+":{}}`)
 		w.equal("the result", answer(second, "two").text, `"two"`)
@@ -236,12 +236,12 @@ func TestQuestionStaysUntilItIsAnswered(t *testing.T) {
 
 func TestUnansweredQuestionIsNotALostResponse(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		w.behave(askTwice)
+		w.setTool(askTwice)
 		id := w.call("waiting", "write", writeA).id
 		w.approve(id)
-		w.pass(5 * time.Minute)
-		w.has(w.call(open, "write", writeA).text, "a question", againArgument)
-		w.call("waiting", "write", again(id, writeA))
+		w.advanceTime(5 * time.Minute)
+		w.wantText(w.call(open, "write", writeA).text, "a question", againArgument)
+		w.call("waiting", "write", withRerun(id, writeA))
 	})
 }
 
@@ -254,7 +254,7 @@ func TestHeldCallSendsProgress(t *testing.T) {
 		progress := NewProgress(params, func(p Object) { sent = append(sent, p) })
 		id := w.send(w.Context(), Call{Params: params, Progress: progress}).id
 		w.equal("notifications", len(sent), 4)
-		w.has(string(JSON(sent[3])), id, "`pawl approvals`", `"progressToken":7`)
+		w.wantText(string(JSON(sent[3])), id, "`pawl approvals`", `"progressToken":7`)
 
 		progress.Send(Object{"progress": JSON(0), "total": JSON(100)})
 		progress.Send(Object{"progress": JSON(50), "total": JSON(100)})
@@ -295,15 +295,15 @@ func TestAlwaysFreeAndRefusedOverrideTheServer(t *testing.T) {
 		id := w.call("waiting", "write", writeA).id
 		w.options.Free, w.options.AlwaysFree, w.options.Refused = []string{"*"}, []string{"click"}, []string{"wr*"}
 		w.start()
-		w.lacks(string(w.holder.RewriteToolList(must.Value(w.serve(w.Context(), "tools/list", nil)))), "write")
+		w.wantNoText(string(w.holder.RewriteToolList(must.Value(w.serve(w.Context(), "tools/list", nil)))), "write")
 		w.equal("always free", must.Value(w.holder.LookUpExempt(w.Context(), w.serve, "click")), true)
 		w.equal("only free", must.Value(w.holder.LookUpExempt(w.Context(), w.serve, "close")), false)
 		w.equal("refused", w.holder.IsKnownExempt("write"), false)
 		_, err := w.holder.LookUpExempt(w.Context(), w.serve, "write")
-		w.has(fmt.Sprint(err), "doesn't allow")
+		w.wantText(fmt.Sprint(err), "doesn't allow")
 		w.approve(id)
-		w.pass(time.Minute)
-		w.equal("calls of a tool that was refused after the asking", w.ran(), "")
+		w.advanceTime(time.Minute)
+		w.equal("calls of a tool that was refused after the asking", w.callArgs(), "")
 	})
 }
 
@@ -326,13 +326,13 @@ func TestNewRejectsInvalidOptions(t *testing.T) {
 
 func TestCloseDoesntWaitForAnAnswer(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		w.behave(askTwice)
+		w.setTool(askTwice)
 		id := w.call("waiting", "write", writeA).id
 		w.approve(id)
 		w.try("write", writeA)
 		before := time.Now()
 		w.stop()
 		w.equal("the wait", time.Since(before), time.Duration(0))
-		w.has(w.review(id).Reason, "a question")
+		w.wantText(w.review(id).Reason, "a question")
 	})
 }

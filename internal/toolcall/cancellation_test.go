@@ -9,7 +9,7 @@ import (
 )
 
 func (w *fixture) respondWhenCanceled(result jsontext.Value, err error) {
-	w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+	w.setTool(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 		<-ctx.Done()
 		return result, err
 	})
@@ -46,20 +46,20 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 				w.options.ErrorMeansFailed = []string{"*"}
 				w.respondWhenCanceled(c.result, c.err)
 				w.call("admitted", "credit", `{"amount":1}`)
-				w.pass(after)
-				w.behave(nil)
+				w.advanceTime(after)
+				w.setTool(nil)
 				w.call("approved", "credit", `{"amount":2}`)
 				id := w.callAndCancel("credit", `{"amount":1}`)
-				w.pass(time.Minute)
+				w.advanceTime(time.Minute)
 				if c.want != "succeeded" {
 					w.runDespite(id, "credit", `{"amount":2}`)
 				}
-				w.pass(10 * time.Minute)
+				w.advanceTime(10 * time.Minute)
 				w.equal(name, w.review(id).Status, c.want)
 				if c.want != "succeeded" {
-					w.call(c.want, "credit", again(id, `{"amount":1}`))
+					w.call(c.want, "credit", withRerun(id, `{"amount":1}`))
 				}
-				w.equal(name, w.ran(), `{"amount":1} {"amount":2}`)
+				w.equal(name, w.callArgs(), `{"amount":1} {"amount":2}`)
 			})
 		}
 	}
@@ -74,10 +74,10 @@ func TestOnlyTheLastWaitingCallCancelsTheTool(t *testing.T) { // [T4]
 		ctx, cancel := context.WithCancel(w.Context())
 		go w.send(ctx, Call{Params: paramsOf("credit", `{"amount":1}`)})
 		id := w.callAndCancel("credit", `{"amount":1}`)
-		w.pass(time.Second)
+		w.advanceTime(time.Second)
 		w.equal("while another call waits", w.review(id).Status, "admitted")
 		cancel()
-		w.pass(time.Second)
+		w.advanceTime(time.Second)
 		w.equal("after that call has left", w.review(id).Reason, canceledReason)
 	})
 }
@@ -86,9 +86,9 @@ func TestCancellationIsNotForwardedByDefault(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		w.respondWhenCanceled(nil, context.Canceled)
 		id := w.callAndCancel("credit", `{"amount":1}`)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.equal("before the timeout", w.review(id).Status, "admitted")
-		w.pass(2 * time.Minute)
+		w.advanceTime(2 * time.Minute)
 		w.equal("after the timeout", w.review(id).Reason, lostResponse)
 	})
 }
@@ -107,13 +107,13 @@ func TestOverdueToolReportsItsOutcome(t *testing.T) { // [T4]
 			w.options.ForwardCancel = true
 			w.options.ErrorMeansFailed = []string{"*"}
 			w.options.Wait = 3 * time.Minute
-			w.behave(func(ctx context.Context, _ Object) (jsontext.Value, error) {
+			w.setTool(func(ctx context.Context, _ Object) (jsontext.Value, error) {
 				time.Sleep(5 * time.Minute)
 				return result, ctx.Err()
 			})
-			w.has(w.call("needs_reconciliation", "credit", `{"amount":1}`).text, "not done yet")
+			w.wantText(w.call("needs_reconciliation", "credit", `{"amount":1}`).text, "not done yet")
 			r := w.call(want, "credit", `{"amount":1}`)
-			w.has(r.text, "late")
+			w.wantText(r.text, "late")
 			w.equal("a replay", r.repeat, false)
 		})
 	}

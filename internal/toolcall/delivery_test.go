@@ -16,14 +16,14 @@ import (
 
 // runSlowCredit makes a call that is told to call again, and lets the tool finish.
 func (w *fixture) runSlowCredit() reply {
-	w.behave(func(context.Context, Object) (jsontext.Value, error) {
+	w.setTool(func(context.Context, Object) (jsontext.Value, error) {
 		time.Sleep(3 * time.Second)
 		return text("done"), nil
 	})
 	r := w.call("admitted", "credit", smallCredit)
-	w.has(r.text, callAgain)
-	w.pass(time.Minute)
-	w.behave(nil)
+	w.wantText(r.text, callAgain)
+	w.advanceTime(time.Minute)
+	w.setTool(nil)
 	return r
 }
 
@@ -35,17 +35,17 @@ func TestUndeliveredOutcomeOutlastsRepeatWithin(t *testing.T) { // [T3]
 				if restart {
 					w.start()
 				}
-				w.pass(delay)
+				w.advanceTime(delay)
 				w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)
 			}
-			w.equal("the runs", w.ran(), smallCredit)
+			w.equal("the runs", w.callArgs(), smallCredit)
 
 			if restart {
 				w.start()
 			}
-			w.pass(2 * time.Hour)
+			w.advanceTime(2 * time.Hour)
 			w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id+"/2")
-			w.equal("the runs", w.ran(), smallCredit+" "+smallCredit)
+			w.equal("the runs", w.callArgs(), smallCredit+" "+smallCredit)
 		})
 	}
 }
@@ -74,11 +74,11 @@ func TestRepeatWithinOnAServerThatStoresNoDelivery(t *testing.T) { // [T3]
 		w.wrap = func(b Backend) Backend { return withoutDeliveries{b} }
 		first := w.runSlowCredit()
 		w.start()
-		w.pass(2 * time.Hour)
+		w.advanceTime(2 * time.Hour)
 		for range 2 {
 			w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)
 		}
-		w.pass(2 * time.Hour)
+		w.advanceTime(2 * time.Hour)
 		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id+"/2")
 	})
 }
@@ -89,16 +89,16 @@ func TestResolvedSuccessIsStillUndelivered(t *testing.T) { // [T3]
 		first := w.call(open, "credit", smallCredit)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
 		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
-		w.pass(2 * time.Hour)
+		w.advanceTime(2 * time.Hour)
 		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)
-		w.equal("the runs", w.ran(), smallCredit)
+		w.equal("the runs", w.callArgs(), smallCredit)
 	})
 }
 
 func TestDeliveredErrorSurvivesARestart(t *testing.T) { // [T2] [T3]
 	withFixture(t, func(w *fixture) {
 		first := w.failCredit()
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.call("succeeded", "credit", `{"amount":"11"}`)
 		w.start()
 		w.equal("the request", w.call("waiting", "credit", smallCredit).id, first.id+"/2-again")
@@ -108,11 +108,11 @@ func TestDeliveredErrorSurvivesARestart(t *testing.T) { // [T2] [T3]
 func TestDeliveredErrorDoesNotCountForALaterSuccess(t *testing.T) { // [T3]
 	withFixture(t, func(w *fixture) {
 		first := w.failCredit()
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		resolution := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the provider has the credit"}
 		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(first.id).OperationID, resolution))
 		w.start()
-		w.pass(2 * time.Hour)
+		w.advanceTime(2 * time.Hour)
 		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id)
 	})
 }
@@ -120,6 +120,6 @@ func TestDeliveredErrorDoesNotCountForALaterSuccess(t *testing.T) { // [T3]
 // failCredit makes a call that the tool responds to with an error.
 func (w *fixture) failCredit() reply {
 	w.respond(jsontext.Value(`{"content": [{"type": "text", "text": "no such account"}], "isError": true}`), nil)
-	defer w.behave(nil)
+	defer w.setTool(nil)
 	return w.call(open, "credit", smallCredit)
 }

@@ -102,15 +102,15 @@ func (w *fixture) serve(ctx context.Context, method string, params Object) (json
 	return text("done"), nil
 }
 
-// behave sets what the tools do. For nil, they succeed.
-func (w *fixture) behave(tool func(context.Context, Object) (jsontext.Value, error)) {
+// setTool sets what the tools do. For nil, they succeed.
+func (w *fixture) setTool(tool func(context.Context, Object) (jsontext.Value, error)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.tool = tool
 }
 
 func (w *fixture) respond(result jsontext.Value, err error) {
-	w.behave(func(context.Context, Object) (jsontext.Value, error) { return result, err })
+	w.setTool(func(context.Context, Object) (jsontext.Value, error) { return result, err })
 }
 
 func text(s string) jsontext.Value {
@@ -121,8 +121,8 @@ func toolError(s string) jsontext.Value {
 	return withField(text(s), "isError", JSON(true))
 }
 
-// ran returns the arguments of the calls so far.
-func (w *fixture) ran() string {
+// callArgs returns the arguments of the calls so far.
+func (w *fixture) callArgs() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var all []string
@@ -139,9 +139,9 @@ func (w *fixture) firstMeta() string {
 	return string(w.calls[0]["_meta"])
 }
 
-// pass advances the clock, and waits until the holder is idle. A sleep alone would race with the holder's timers for
-// the same instant.
-func (w *fixture) pass(d time.Duration) {
+// advanceTime advances the clock, and waits until the holder is idle. A sleep alone would race with the holder's timers
+// for the same instant.
+func (w *fixture) advanceTime(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
@@ -198,8 +198,8 @@ func (w *fixture) run(status, tool, arguments string) reply {
 	return w.call(status, tool, arguments)
 }
 
-// again adds the againArgument to arguments that aren't empty.
-func again(id, arguments string) string {
+// withRerun adds the againArgument to arguments that aren't empty.
+func withRerun(id, arguments string) string {
 	return fmt.Sprintf(`{%q:%q,%s`, againArgument, id, arguments[1:])
 }
 
@@ -234,7 +234,7 @@ func (w *fixture) equal(what string, got, want any) {
 	}
 }
 
-func (w *fixture) has(text string, parts ...string) {
+func (w *fixture) wantText(text string, parts ...string) {
 	w.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -243,7 +243,7 @@ func (w *fixture) has(text string, parts ...string) {
 	}
 }
 
-func (w *fixture) lacks(text string, parts ...string) {
+func (w *fixture) wantNoText(text string, parts ...string) {
 	w.Helper()
 	if slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) }) {
 		w.Errorf("none of %q must be in: %.2000s", parts, text)

@@ -51,9 +51,9 @@ func TestFormatOfAction(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		formattest.Frozen(t, q.candidateIDs(1)[0], c.name)
-		formattest.Frozen(t, intent.Details, c.details)
-		formattest.Frozen(t, q.candidateIDs(12)[0], c.name+"/12")
+		formattest.WantBytes(t, q.candidateIDs(1)[0], c.name)
+		formattest.WantBytes(t, intent.Details, c.details)
+		formattest.WantBytes(t, q.candidateIDs(12)[0], c.name+"/12")
 		name, number := splitRequestID(c.name + "/12")
 		if name != c.name || number != 12 {
 			t.Errorf("%s/12 is read as %s and %d", c.name, name, number)
@@ -67,8 +67,8 @@ func TestFormatOfWhy(t *testing.T) {
 		AskedAt: time.Date(2026, 3, 4, 6, 7, 8, 9, time.FixedZone("", 3600)),
 		Why:     whyOf("", "", origin),
 	}
-	formattest.Frozen(t, r.Why, origin)
-	formattest.Frozen(t, warningOf(r), "")
+	formattest.WantBytes(t, r.Why, origin)
+	formattest.WantBytes(t, warningOf(r), "")
 
 	// Each step reads the Why that the step before it wrote.
 	for _, c := range []struct{ id, status, warning string }{
@@ -109,9 +109,9 @@ func TestFormatOfWhy(t *testing.T) {
 		r.Status = c.status
 		warning := warningAfter(r)
 		r.Why = whyOf(warning, "", origin)
-		formattest.Frozen(t, warningOf(r), c.warning)
-		formattest.Frozen(t, r.Why, warningOf(r)+" "+origin)
-		formattest.Frozen(t, whyOf(warning, "", ""), warningOf(r))
+		formattest.WantBytes(t, warningOf(r), c.warning)
+		formattest.WantBytes(t, r.Why, warningOf(r)+" "+origin)
+		formattest.WantBytes(t, whyOf(warning, "", ""), warningOf(r))
 		if !hasOrigin(r, origin) || hasOrigin(r, "Asked through pawl mcp (headers ffffffff).") {
 			t.Errorf("the origin of %q is read wrongly", r.Why)
 		}

@@ -11,9 +11,9 @@ import (
 // Object is a JSON object with raw field values, so that fields from later versions of MCP pass through unchanged.
 type Object map[string]jsontext.Value
 
-// Lenient returns JSON options that accept duplicate names and whatever JavaScript writes, such as an unpaired
+// LenientJSON returns JSON options that accept duplicate names and whatever JavaScript writes, such as an unpaired
 // surrogate, and that leave raw strings unchanged.
-func Lenient() json.Options {
+func LenientJSON() json.Options {
 	return json.JoinOptions(
 		jsontext.AllowInvalidUTF8(true),
 		jsontext.AllowDuplicateNames(true),
@@ -24,7 +24,7 @@ func Lenient() json.Options {
 
 // Read decodes v leniently as a T. It returns the zero value if v is empty, is invalid, or has another type.
 func Read[T any](v []byte) (t T) {
-	if len(v) > 0 && json.Unmarshal(v, &t, Lenient()) != nil {
+	if len(v) > 0 && json.Unmarshal(v, &t, LenientJSON()) != nil {
 		return *new(T)
 	}
 	return t
@@ -41,7 +41,7 @@ func Fields(v []byte) Object {
 // JSON encodes v on one line. It ignores errors, so use it only for values that always encode, such as strings,
 // numbers, and previously parsed JSON.
 func JSON(v any) jsontext.Value {
-	b, _ := json.Marshal(v, Lenient())
+	b, _ := json.Marshal(v, LenientJSON())
 	return b
 }
 
@@ -58,7 +58,7 @@ func withField(object jsontext.Value, name string, value jsontext.Value) jsontex
 
 // fieldsExcept returns the raw "key":value pairs of object, except the named one. It returns nil for a non-object.
 func fieldsExcept(object jsontext.Value, name string) (members [][]byte) {
-	d := jsontext.NewDecoder(bytes.NewReader(object), Lenient())
+	d := jsontext.NewDecoder(bytes.NewReader(object), LenientJSON())
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
 		return nil
 	}

@@ -123,7 +123,7 @@ func pick[T any](h *history, choices ...T) T { return choices[h.random.IntN(len(
 func (h *history) advance(d time.Duration) {
 	h.mu.Unlock()
 	defer h.mu.Lock()
-	h.pass(d + time.Duration(2000+h.random.IntN(50000))*time.Microsecond)
+	h.advanceTime(d + time.Duration(2000+h.random.IntN(50000))*time.Microsecond)
 }
 
 func (h *history) record(format string, args ...any) {
@@ -166,7 +166,7 @@ func (h *history) newCall() *modelCall {
 }
 
 func (c *modelCall) params() Object {
-	params := paramsOf("write", again(c.token, fmt.Sprintf(`{"n":%d}`, c.n)))
+	params := paramsOf("write", withRerun(c.token, fmt.Sprintf(`{"n":%d}`, c.n)))
 	if c.question != "" {
 		params["requestState"] = JSON(c.question)
 		params["inputResponses"] = []byte(`{"sure":{"action":"accept"}}`)
@@ -186,7 +186,7 @@ func (h *history) startProcess() *process {
 	p := &process{fixture: h.otherProcess(), waiting: map[*context.CancelFunc]*modelCall{}}
 	p.lifetime, p.kill = context.WithCancel(h.Context())
 	p.wrap = func(b Backend) Backend { return killableBackend{Backend: b, lifetime: p.lifetime} }
-	p.behave(func(ctx context.Context, params Object) (jsontext.Value, error) { return h.runTool(ctx, p, params) })
+	p.setTool(func(ctx context.Context, params Object) (jsontext.Value, error) { return h.runTool(ctx, p, params) })
 	p.start()
 	p.holder.ClientConnected()
 	return p

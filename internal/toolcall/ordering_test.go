@@ -32,7 +32,7 @@ func runsInOrder(w *fixture, seed uint64) bool {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var running, overlapped atomic.Int32
 	length := time.Duration(random.IntN(2000)) * time.Millisecond
-	w.behave(func(context.Context, Object) (jsontext.Value, error) {
+	w.setTool(func(context.Context, Object) (jsontext.Value, error) {
 		overlapped.Add(running.Add(1) - 1)
 		defer running.Add(-1)
 		time.Sleep(length)
@@ -44,21 +44,21 @@ func runsInOrder(w *fixture, seed uint64) bool {
 		if i == restartAt {
 			w.stop()
 		}
-		w.pass(time.Duration(random.IntN(2)*random.IntN(700)) * time.Millisecond)
+		w.advanceTime(time.Duration(random.IntN(2)*random.IntN(700)) * time.Millisecond)
 		w.approve(id)
 	}
 	if w.holder == nil {
 		w.start()
 	}
-	w.pass(time.Minute)
-	return w.ran() == strings.Join(arguments, " ") && overlapped.Load() == 0
+	w.advanceTime(time.Minute)
+	return w.callArgs() == strings.Join(arguments, " ") && overlapped.Load() == 0
 }
 
 func TestCallsRunInRequestOrder(t *testing.T) { // [T1]
 	for seed := range uint64(40) {
 		withFixture(t, func(w *fixture) {
 			if !runsInOrder(w, seed) {
-				w.Errorf("with the seed %d, the calls ran as %s", seed, w.ran())
+				w.Errorf("with the seed %d, the calls ran as %s", seed, w.callArgs())
 			}
 		})
 	}
@@ -92,8 +92,8 @@ func TestCallsApprovedOutOfOrderStillRunInOrder(t *testing.T) {
 		w.stop()
 		w.approve(ids[2], ids[0], ids[1])
 		w.start()
-		w.pass(time.Minute)
-		w.equal("the order", w.ran(), strings.Join(arguments, " "))
+		w.advanceTime(time.Minute)
+		w.equal("the order", w.callArgs(), strings.Join(arguments, " "))
 	})
 }
 
@@ -121,10 +121,10 @@ func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 			withFixture(t, func(w *fixture) {
 				id := w.call("waiting", "write", `{"n":1}`).id
 				first(w, id)
-				w.pass(5 * time.Second)
-				w.behave(nil)
+				w.advanceTime(5 * time.Second)
+				w.setTool(nil)
 				if strings.HasPrefix(name, "its tool") { // the first call is approved and hasn't ended
-					w.has(w.call("approved", "credit", `{"amount":1}`).text, id)
+					w.wantText(w.call("approved", "credit", `{"amount":1}`).text, id)
 				}
 				w.call("succeeded", "credit", `{"amount":1}`)
 			})
@@ -134,21 +134,21 @@ func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 
 func TestUnsentCallKeepsItsQueuePosition(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		w.behave(func(context.Context, Object) (jsontext.Value, error) {
-			w.behave(nil)
+		w.setTool(func(context.Context, Object) (jsontext.Value, error) {
+			w.setTool(nil)
 			return nil, ErrNotSent
 		})
 		ids, _ := w.askInOrder(2)
 		w.approve(ids...)
-		w.pass(time.Minute)
-		w.equal("the attempts", w.ran(), `{"n":1} {"n":1} {"n":2}`)
+		w.advanceTime(time.Minute)
+		w.equal("the attempts", w.callArgs(), `{"n":1} {"n":1} {"n":2}`)
 	})
 }
 
 func TestCallersDontWaitForEachOther(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		w.behave(func(context.Context, Object) (jsontext.Value, error) {
-			w.behave(nil)
+		w.setTool(func(context.Context, Object) (jsontext.Value, error) {
+			w.setTool(nil)
 			time.Sleep(time.Minute)
 			return text("done"), nil
 		})

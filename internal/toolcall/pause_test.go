@@ -17,7 +17,7 @@ import (
 // runDespite asserts that a call is paused behind the request blocker, and that repeating it starts it.
 func (w *fixture) runDespite(blocker, tool, arguments string) {
 	w.Helper()
-	w.has(w.call("approved", tool, arguments).text, "wasn't started", blocker)
+	w.wantText(w.call("approved", tool, arguments).text, "wasn't started", blocker)
 	w.call("succeeded", tool, arguments)
 }
 
@@ -25,8 +25,8 @@ func (w *fixture) runDespite(blocker, tool, arguments string) {
 func (w *fixture) failFirstOf(ids ...string) {
 	w.respond(toolError("the disk is full"), nil)
 	w.approve(ids...)
-	w.pass(10 * time.Second)
-	w.behave(nil)
+	w.advanceTime(10 * time.Second)
+	w.setTool(nil)
 }
 
 var acknowledgmentPattern = regexp.MustCompile(`skip-[^"]+`)
@@ -37,11 +37,11 @@ func TestEachPausedCallNeedsItsOwnReply(t *testing.T) { // [T5]
 		w.failFirstOf(ids...)
 		// A host sends these three retries before the model has read any reply.
 		w.call("needs_reconciliation", "write", arguments[0])
-		w.has(w.call("approved", "write", arguments[1]).text, ids[0])
-		w.has(w.call("approved", "write", arguments[2]).text, ids[0], ids[1])
+		w.wantText(w.call("approved", "write", arguments[1]).text, ids[0])
+		w.wantText(w.call("approved", "write", arguments[2]).text, ids[0], ids[1])
 		w.call("succeeded", "write", arguments[1])
-		w.pass(time.Minute)
-		w.equal("the calls", w.ran(), `{"n":1} {"n":2}`)
+		w.advanceTime(time.Minute)
+		w.equal("the calls", w.callArgs(), `{"n":1} {"n":2}`)
 		w.call("succeeded", "write", arguments[2])
 	})
 }
@@ -53,10 +53,10 @@ func TestAgentWithAProcessForEachCallCanAcknowledge(t *testing.T) { // [T5]
 		w.start()
 		token := acknowledgmentPattern.FindString(w.call("approved", "write", arguments[1]).text)
 		w.start()
-		w.call("approved", "write", again("skip-00000000", arguments[1]))
+		w.call("approved", "write", withRerun("skip-00000000", arguments[1]))
 		w.start()
-		w.call("succeeded", "write", again(token, arguments[1]))
-		w.equal("the calls", w.ran(), `{"n":1} {"n":2}`)
+		w.call("succeeded", "write", withRerun(token, arguments[1]))
+		w.equal("the calls", w.callArgs(), `{"n":1} {"n":2}`)
 	})
 }
 
@@ -66,7 +66,7 @@ func TestPausedCallStartsOnceItsBlockerIsResolvedAsASuccess(t *testing.T) { // [
 		w.failFirstOf(ids...)
 		success := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the copy is complete"}
 		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, success))
-		w.pass(2 * time.Second)
+		w.advanceTime(2 * time.Second)
 		w.equal("the later call", w.review(ids[1]).Status, "succeeded")
 	})
 }
@@ -83,7 +83,7 @@ func TestCallBehindAWithdrawnApprovalIsPaused(t *testing.T) { // [T5]
 			must.Value(agent.Withdraw(w.Context(), api.Withdrawal{ID: ids[0]}))
 			w.approve(ids[1])
 			if approved {
-				w.has(w.call("approved", "write", arguments[1]).text, ids[0], "was withdrawn")
+				w.wantText(w.call("approved", "write", arguments[1]).text, ids[0], "was withdrawn")
 			}
 			w.call("succeeded", "write", arguments[1])
 		})
@@ -97,9 +97,9 @@ func TestBlockerIsFoundBeyondTheNewestRequests(t *testing.T) { // [T5]
 			w.call("succeeded", "credit", fmt.Sprintf(`{"amount":1,"n":%d}`, n))
 		}
 		w.failFirstOf(ids[0], w.call("waiting", "write", `{"n":2}`).id)
-		w.pass(3 * scanInterval)
+		w.advanceTime(3 * scanInterval)
 		w.start()
-		w.pass(3 * scanInterval)
+		w.advanceTime(3 * scanInterval)
 		w.runDespite(ids[0], "write", `{"n":2}`)
 	})
 }
@@ -122,7 +122,7 @@ func TestPausedCallDoesNotRereadItsQueue(t *testing.T) {
 		ids, _ := w.askInOrder(3)
 		w.failFirstOf(ids...)
 		lists.Store(0)
-		w.pass(10 * scanInterval)
+		w.advanceTime(10 * scanInterval)
 		w.equal("the queries", lists.Load(), int32(10))
 	})
 }
@@ -136,11 +136,11 @@ func TestUserLearnsWhatBlocksACall(t *testing.T) {
 		w.equal("the note of a pending call", explain(), "")
 		w.stop()
 		w.approve(ids[1])
-		w.has(explain(), "start the agent")
+		w.wantText(explain(), "start the agent")
 		w.start()
 		w.failFirstOf(ids[0])
-		w.has(explain(), ids[0], "repeats the call", "pawl revoke")
-		w.lacks(explain(), "disk")
+		w.wantText(explain(), ids[0], "repeats the call", "pawl revoke")
+		w.wantNoText(explain(), "disk")
 	})
 }
 
@@ -154,10 +154,10 @@ func TestReplyThatCrossesACancellationAcknowledgesNothing(t *testing.T) { // [T5
 		ctx, cancel := context.WithCancel(w.Context())
 		go w.send(ctx, Call{Params: paramsOf("write", arguments[1])})
 		w.callAndCancel("write", arguments[0])
-		w.pass(time.Second)
+		w.advanceTime(time.Second)
 		cancel()
-		w.pass(time.Minute)
-		w.behave(nil)
+		w.advanceTime(time.Minute)
+		w.setTool(nil)
 		w.runDespite(ids[0], "write", arguments[1])
 	})
 }

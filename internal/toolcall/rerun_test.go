@@ -35,18 +35,18 @@ func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 				withFixture(t, func(w *fixture) {
 					w.respond(c.result, c.err)
 					first := w.run(open, "write", writeA)
-					w.has(first.text, "no such folder", "may have happened", `"pawl_again": "`+first.id)
+					w.wantText(first.text, "no such folder", "may have happened", `"pawl_again": "`+first.id)
 					w.equal("a plain repeat", w.call(open, "write", writeA).id, first.id)
 
-					w.behave(nil)
+					w.setTool(nil)
 					w.start()
-					second := w.call("waiting", "write", again(first.id, writeA))
-					w.has(w.review(second.id).Why, "Warning", first.id+" at", "no such folder")
+					second := w.call("waiting", "write", withRerun(first.id, writeA))
+					w.wantText(w.review(second.id).Why, "Warning", first.id+" at", "no such folder")
 					w.equal("the call that it follows", w.review(second.id).After, first.id)
-					w.equal("asking twice", w.call("waiting", "write", again(first.id, writeA)).id, second.id)
+					w.equal("asking twice", w.call("waiting", "write", withRerun(first.id, writeA)).id, second.id)
 					w.answer(second.id, true, rights...)
 					w.call("succeeded", "write", writeA)
-					w.equal("the calls", w.ran(), writeA+" "+writeA)
+					w.equal("the calls", w.callArgs(), writeA+" "+writeA)
 					w.equal("the earlier call", w.review(first.id).Status, earlierEnds)
 				})
 			})
@@ -57,18 +57,18 @@ func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 	lost := func(context.Context, Object) (jsontext.Value, error) { return nil, errors.New("the connection broke") }
 	for name, prepare := range map[string]func(*fixture){
-		"lost":         func(w *fixture) { w.behave(lost) },
+		"lost":         func(w *fixture) { w.setTool(lost) },
 		"not a result": func(w *fixture) { w.respond([]byte(`{}`), nil) },
 		"lost, and then an error": func(w *fixture) {
 			w.options.Idempotent = []string{"write"}
-			w.behave(func(ctx context.Context, params Object) (jsontext.Value, error) {
+			w.setTool(func(ctx context.Context, params Object) (jsontext.Value, error) {
 				w.respond(toolError("it exists"), nil)
 				return lost(ctx, params)
 			})
 		},
 		"a task whose result is refused": func(w *fixture) {
 			w.lists = `[{"name": "write", "execution": {"taskSupport": "required"}}, {"name": "credit"}]`
-			w.behave(func(_ context.Context, params Object) (jsontext.Value, error) {
+			w.setTool(func(_ context.Context, params Object) (jsontext.Value, error) {
 				if params["taskId"] != nil {
 					return nil, &Error{Code: CodeParams, Message: "no such task"}
 				}
@@ -81,13 +81,13 @@ func TestLostResponseBlocksReruns(t *testing.T) { // [T2]
 				prepare(w)
 				id := w.call("waiting", "write", writeA).id
 				w.approve(id)
-				w.pass(time.Minute)
-				w.lacks(w.call(open, "write", writeA).text, againArgument)
-				w.behave(nil)
+				w.advanceTime(time.Minute)
+				w.wantNoText(w.call(open, "write", writeA).text, againArgument)
+				w.setTool(nil)
 				w.call("succeeded", "credit", smallCredit)
-				w.pass(2 * time.Hour)
+				w.advanceTime(2 * time.Hour)
 				w.equal("after another success", w.call(open, "write", writeA).id, id)
-				w.equal("with pawl_again", w.call(open, "write", again(id, writeA)).id, id)
+				w.equal("with pawl_again", w.call(open, "write", withRerun(id, writeA)).id, id)
 			})
 		})
 	}
@@ -129,9 +129,9 @@ func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
 		w.run("succeeded", "write", writeB)
 		w.start()
 		third := w.run("succeeded", "write", writeA)
-		w.has(w.review(third.id).Why, first.id+" at", "Another call has succeeded since")
+		w.wantText(w.review(third.id).Why, first.id+" at", "Another call has succeeded since")
 		w.equal("the third call", w.call("succeeded", "write", writeA).id, third.id)
-		w.equal("the calls", w.ran(), strings.Join([]string{writeA, smallCredit, writeB, writeA}, " "))
+		w.equal("the calls", w.callArgs(), strings.Join([]string{writeA, smallCredit, writeB, writeA}, " "))
 	})
 }
 
@@ -140,7 +140,7 @@ func TestFetchingAResultCreatesNoRequest(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
 		w.approve(ids...)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		for i, id := range ids {
 			r := w.call("succeeded", "write", arguments[i])
 			w.equal("the request", r.id, id)
@@ -155,33 +155,33 @@ func TestFetchingAResultCreatesNoRequest(t *testing.T) {
 func rerunsRequireApproval(w *fixture) bool {
 	w.respond(toolError("locked"), nil)
 	id := w.call(open, "credit", smallCredit).id
-	w.behave(nil)
+	w.setTool(nil)
 	for _, end := range []func(){
 		func() { w.answer(id, false) },
-		func() { w.answer(id, false); w.pass(2 * time.Hour) },
-		func() { w.stop(); w.pass(25 * time.Hour) },
-		func() { w.stop(); w.approve(id); w.pass(time.Hour) },
+		func() { w.answer(id, false); w.advanceTime(2 * time.Hour) },
+		func() { w.stop(); w.advanceTime(25 * time.Hour) },
+		func() { w.stop(); w.approve(id); w.advanceTime(time.Hour) },
 		func() {},
 	} {
-		r := w.try("credit", again(id, smallCredit))
+		r := w.try("credit", withRerun(id, smallCredit))
 		if r.status != "waiting" {
 			return false
 		}
 		id = r.id
 		end()
 	}
-	return w.ran() == smallCredit
+	return w.callArgs() == smallCredit
 }
 
 func TestRerunAfterAnErrorIsNeverAutoApproved(t *testing.T) { // [T2]
 	withFixture(t, func(w *fixture) {
 		w.equal("a person is needed", rerunsRequireApproval(w), true)
 		last := w.call("waiting", "credit", smallCredit)
-		w.has(last.id, rerunSuffix)
-		w.has(w.review(last.id).Why, "locked")
+		w.wantText(last.id, rerunSuffix)
+		w.wantText(w.review(last.id).Why, "locked")
 		w.approve(last.id)
 		w.call("succeeded", "credit", smallCredit)
-		w.call("succeeded", "credit", again(last.id, smallCredit)) // as after each success
+		w.call("succeeded", "credit", withRerun(last.id, smallCredit)) // as after each success
 	})
 	withFixture(t, func(w *fixture) {
 		w.call("succeeded", "credit", smallCredit)
@@ -210,11 +210,11 @@ func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
 		w.setRules()
 		w.respond(toolError("locked"), nil)
 		id := w.call(open, "credit", smallCredit).id
-		r := w.call(open, "credit", again(id, smallCredit))
-		w.has(r.text, "no rule of the kind mcp.credit allows that")
-		w.lacks(r.text, againArgument)
+		r := w.call(open, "credit", withRerun(id, smallCredit))
+		w.wantText(r.text, "no rule of the kind mcp.credit allows that")
+		w.wantNoText(r.text, againArgument)
 
-		w.behave(nil)
+		w.setTool(nil)
 		w.call("succeeded", "credit", `{"amount":6}`)
 		w.call("succeeded", "credit", `{"amount":7}`)
 		w.equal("the same call after another", w.call("succeeded", "credit", `{"amount":6}`).repeat, true)
@@ -226,23 +226,23 @@ func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
 		w.options.Name, w.options.Origin = "server.py-11111111", "Asked in a."
 		w.respond(nil, errors.New("the connection broke"))
 		first := w.run(open, "write", writeA)
-		w.lacks(w.review(first.id).Why, "Warning")
+		w.wantNoText(w.review(first.id).Why, "Warning")
 
 		// The other proxy runs already when the second call comes.
 		there := w.holder
 		defer there.Close()
 		w.holder = nil
 		w.options.Name, w.options.Origin = "server.py-22222222", "Asked in b."
-		w.has(w.review(w.call("waiting", "write", writeA).id).Why, "Warning", "another folder", first.id, open)
+		w.wantText(w.review(w.call("waiting", "write", writeA).id).Why, "Warning", "another folder", first.id, open)
 		second := w.call("waiting", "write", writeB)
-		w.lacks(w.review(second.id).Why, "Warning")
+		w.wantNoText(w.review(second.id).Why, "Warning")
 		w.stop()
 		w.holder = there
-		w.has(w.review(w.call("waiting", "write", writeB).id).Why, second.id, "(waiting)", "Asked in a.")
+		w.wantText(w.review(w.call("waiting", "write", writeB).id).Why, second.id, "(waiting)", "Asked in a.")
 
 		w.options.Name = "other.py-11111111"
 		w.start()
-		w.lacks(w.review(w.call("waiting", "write", writeA).id).Why, "Warning")
+		w.wantNoText(w.review(w.call("waiting", "write", writeA).id).Why, "Warning")
 	})
 }
 
@@ -253,20 +253,20 @@ func TestWarningsAlwaysFit(t *testing.T) {
 		w.options.Origin = "Asked through pawl mcp in " + strings.Repeat("\U0001F600", 150) + " (environment 0a1b2c3d)."
 		w.respond(toolError(strings.Repeat("é\x01", 1000)), nil)
 		id := w.run(open, tool, writeA).id
-		r := w.review(w.call("waiting", tool, again(id, writeA)).id)
-		w.has(r.Why, id, humanApprovalMarker, w.options.Origin)
+		r := w.review(w.call("waiting", tool, withRerun(id, writeA)).id)
+		w.wantText(r.Why, id, humanApprovalMarker, w.options.Origin)
 	})
 }
 
 func TestFetchingResultsAfterARestartCreatesNoRequest(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		ids, arguments := w.askInOrder(3)
-		w.behave(func(context.Context, Object) (jsontext.Value, error) {
+		w.setTool(func(context.Context, Object) (jsontext.Value, error) {
 			time.Sleep(time.Second)
 			return text("done"), nil
 		})
 		w.approve(ids...)
-		w.pass(time.Minute)
+		w.advanceTime(time.Minute)
 		w.start()
 		for i, id := range ids {
 			w.equal("the request", w.call("succeeded", "write", arguments[i]).id, id)

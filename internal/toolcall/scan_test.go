@@ -49,13 +49,13 @@ func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
 					const arguments, day = `{"n":1}`, 24 * time.Hour
 					w.run("succeeded", "write", arguments)
 					w.stop()
-					w.pass(60 * day)
+					w.advanceTime(60 * day)
 					w.respond(text("done"), toolErr)
 					rerun := w.call("waiting", "write", arguments)
 					w.approve(rerun.id)
-					w.pass(time.Minute) // it runs, and nobody receives the outcome
+					w.advanceTime(time.Minute) // it runs, and nobody receives the outcome
 					w.stop()
-					w.pass(60 * day)
+					w.advanceTime(60 * day)
 					if must.Value(w.gate.Store().Purge(w.Context(), 100)).Operations == 0 {
 						w.Fatal("the first request wasn't purged")
 					}
@@ -63,7 +63,7 @@ func TestOldRerunIsFoundAfterFirstRequestIsPurged(t *testing.T) { // [T2, T3]
 
 					w.wrap = func(b Backend) Backend { return searchlessBackend{Backend: b, isOld: isOld} }
 					w.equal("the request", w.call(status, "write", arguments).id, rerun.id)
-					w.equal("the calls", w.ran(), arguments+" "+arguments)
+					w.equal("the calls", w.callArgs(), arguments+" "+arguments)
 					w.equal("skipped the history", w.holder.skippedHistory.Load(), server == "current")
 				})
 			})
@@ -78,7 +78,7 @@ func TestOldApprovedCallIsAdopted(t *testing.T) { // [T6]
 		w.approve(id)
 		w.addFinishedCalls()
 		w.start()
-		w.pass(time.Minute)
-		w.equal("the calls", w.ran(), `{"n":1}`)
+		w.advanceTime(time.Minute)
+		w.equal("the calls", w.callArgs(), `{"n":1}`)
 	})
 }

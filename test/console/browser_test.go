@@ -39,9 +39,9 @@ func TestConsoleWorksInChromium(t *testing.T) {
 		case "/month":
 			s.withMonth()
 		case "/unruly":
-			s.withStories().withHostileText()
+			s.withSampleData().withHostileText()
 		default:
-			s.withStories()
+			s.withSampleData()
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{
 			"origin": s.serve(), "prefix": prefix, "ids": s.ids, "link": s.console.SignInLink("bob"),

@@ -55,7 +55,7 @@ func (s *site) listPeople(list ...approvals.Person) {
 
 // column returns the values in one column of a download, without consecutive repeats.
 func (p page) column(name string) (values []string) {
-	rows := must.Value(csv.NewReader(strings.NewReader(p.says(200).Body.String())).ReadAll())
+	rows := must.Value(csv.NewReader(strings.NewReader(p.wantText(200).Body.String())).ReadAll())
 	for _, row := range rows[1:] {
 		values = append(values, row[slices.Index(rows[0], name)])
 	}
@@ -85,7 +85,7 @@ func TestExportHasExactlyTheListedRequests(t *testing.T) { // [L2]
 		"since=" + ago(21):                     10,
 		"by=dana&from=" + ago(21) + "&until=" + ago(13): 2,
 	} {
-		p := audrey.get("requests?" + query).says(200)
+		p := audrey.get("requests?" + query).wantText(200)
 		listed := p.tickets()
 		for p.all(`(rel="next")`) != nil {
 			p = p.next()
@@ -109,11 +109,11 @@ func TestExportsRejectWhatTheyDoNotApply(t *testing.T) {
 		for _, query := range []string{
 			"sinec=2026-01-01", "status=nothing", "since=soon", "from=2026-01-01&since=2026-02-01",
 		} {
-			audrey.get(name + ".csv?" + query).says(400)
+			audrey.get(name + ".csv?" + query).wantText(400)
 		}
 	}
-	audrey.get("operations.csv?by=bob").says(400)
-	audrey.get("admin-log.csv?for=bob").says(400)
+	audrey.get("operations.csv?by=bob").wantText(400)
+	audrey.get("admin-log.csv?for=bob").wantText(400)
 }
 
 func TestExportHasEveryPlainAmountAndCountsTheOthers(t *testing.T) {
@@ -166,17 +166,17 @@ func TestActionHasOneLabelOnEveryPage(t *testing.T) {
 			}
 		}
 	}
-	bob.get("health").says(200, "3 problems need attention")
-	s.signIn("dana").get("").says(200, "1 approved action never ran")
-	s.signIn("gil").get("").says(200, "!never ran")
+	bob.get("health").wantText(200, "3 problems need attention")
+	s.signIn("dana").get("").wantText(200, "1 approved action never ran")
+	s.signIn("gil").get("").wantText(200, "!never ran")
 	s.clock.Advance(25 * time.Hour)
-	bob.get("").says(200, "!never ran")
+	bob.get("").wantText(200, "!never ran")
 
 	// After a restore, the action can have run.
 	if err := admin.InvalidateGrants(t.Context(), s.store); err != nil {
 		t.Fatal(err)
 	}
-	bob.get("requests/{unused}").says(200, "invalidated", "!never ran")
+	bob.get("requests/{unused}").wantText(200, "invalidated", "!never ran")
 }
 
 func TestActionThatWasRequestedAgainLeavesTheInbox(t *testing.T) {
@@ -185,9 +185,9 @@ func TestActionThatWasRequestedAgainLeavesTheInbox(t *testing.T) {
 	s.answer("dana", "ticket", true, "")
 	s.clock.Advance(time.Hour)
 	dana := s.signIn("dana")
-	dana.get("").says(200, "1 approved action never ran")
+	dana.get("").wantText(200, "1 approved action never ran")
 	s.ask("alice", "ticket/2", credit(), "")
-	dana.get("?tenant=acme").says(200, "ticket/2", "!action never ran")
+	dana.get("?tenant=acme").wantText(200, "ticket/2", "!action never ran")
 }
 
 func TestSearchOfRequestsSaysWhenItIsCutOff(t *testing.T) {
@@ -198,8 +198,8 @@ func TestSearchOfRequestsSaysWhenItIsCutOff(t *testing.T) {
 		s.autoApprove(fmt.Sprint(n))
 	}
 	bob := s.signIn("bob")
-	bob.get("").says(200, "Only the requests since")
-	p := bob.get("requests?by=dana").says(200, "only goes back", "!Nothing matches")
+	bob.get("").wantText(200, "Only the requests since")
+	p := bob.get("requests?by=dana").wantText(200, "only goes back", "!Nothing matches")
 	if got := slices.Concat(p.next().tickets(), bob.get("requests.csv?by=dana").column("id")); len(got) != 2 {
 		t.Errorf("the next page and the export have %q", got)
 	}
@@ -213,18 +213,18 @@ func TestPagesShowAnIDOnlyForASharedName(t *testing.T) {
 	s.listPeople(people...)
 	s.ask("alice", "large", cardRefund(90000, "eur", "O-1"), "")
 	bob := s.signIn("bob")
-	bob.get("requests/{large}").says(200, "Needs 2 approvals from you, Carol, or Dana", "1 request left")
+	bob.get("requests/{large}").wantText(200, "Needs 2 approvals from you, Carol, or Dana", "1 request left")
 	s.answer("carol", "large", true, "")
-	bob.get("requests/{large}").says(200, "Needs you or Dana", "Carol approved")
+	bob.get("requests/{large}").wantText(200, "Needs you or Dana", "Carol approved")
 	people[1].DisplayName = "Dana"
 	s.listPeople(people...)
-	bob.get("requests/{large}").says(200, "Needs you or Dana (dana)", "Dana carol approved")
+	bob.get("requests/{large}").wantText(200, "Needs you or Dana (dana)", "Dana carol approved")
 }
 
 func TestInboxOmitsEmptyColumnsAndKeepsTheEndOfAnID(t *testing.T) {
 	s := newSite(t)
 	s.ask("agent", "create_credit-0123456789abcdef", toolCall(`{}`), "")
-	s.signIn("dana").get("").says(200, "create_cre…56789abcdef", "!Amount", "!Reason", "!Approvals")
+	s.signIn("dana").get("").wantText(200, "create_cre…56789abcdef", "!Amount", "!Reason", "!Approvals")
 }
 
 func TestSignInErrorsKeepTheirCause(t *testing.T) { // [S2]
@@ -237,8 +237,8 @@ func TestSignInErrorsKeepTheirCause(t *testing.T) { // [S2]
 	}
 	description := "User is not assigned\n" + strings.Repeat("and so on ", 100) + "END"
 	returnWith(url.Values{"error": {"access_denied"}, "error_description": {description}}).
-		says(403, "ask your administrator", "!not assigned")
-	returnWith(url.Values{"code": {"private-code"}}).says(403, "see the server's log")
+		wantText(403, "ask your administrator", "!not assigned")
+	returnWith(url.Values{"code": {"private-code"}}).wantText(403, "see the server's log")
 	s.logs("User is not assigned", "Unknown code: [redacted]")
 	if log := s.log.String(); strings.Contains(log, "private-code") || strings.Contains(log, "END") {
 		t.Errorf("the log has too much:\n%s", log)

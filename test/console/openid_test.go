@@ -53,14 +53,14 @@ func TestManyGroups(t *testing.T) {
 	s := newSite(t)
 	p := s.withProvider(cookieSecret)
 	p.idToken["groups"] = groups(500, 255)
-	p.signIn().says(200, "Nothing needs you")
+	p.signIn().wantText(200, "Nothing needs you")
 
 	p.idToken["groups"] = groups(500, 36)
 	for _, group := range groups(50, 36) {
 		p.settings.Rights[group] = []service.Right{service.Approve}
 	}
 	p.apply()
-	p.signIn().says(200, "Nothing needs you")
+	p.signIn().wantText(200, "Nothing needs you")
 	if s.largestHeader > 3900 { // nginx has 4096 bytes, and the HTTP server adds a few lines
 		t.Errorf("a response has %d bytes of headers", s.largestHeader)
 	}
@@ -74,7 +74,7 @@ func TestNameFromTheProvider(t *testing.T) {
 		p.idToken["sub"] = id
 		p.idToken["name"] = "Bob Lindqvist"
 		p.signIn().reader.get("requests/{payout}").submit("decision", "approve").
-			says(200, "Bob Lindqvist 0b111cce approved", "!"+id)
+			wantText(200, "Bob Lindqvist 0b111cce approved", "!"+id)
 	})
 }
 
@@ -82,10 +82,10 @@ func TestManyGroupsWithoutSecret(t *testing.T) {
 	s := newSite(t)
 	p := s.withProvider("")
 	p.idToken["groups"] = groups(100, 36)
-	p.signIn().says(200, "Nothing needs you")
+	p.signIn().wantText(200, "Nothing needs you")
 	s.logs("a proxy might reject the console's cookie", "cookie_secret_file")
 	p.idToken["groups"] = groups(500, 36)
-	p.signIn().says(403, "too large for a cookie")
+	p.signIn().wantText(403, "too large for a cookie")
 	s.logs("doesn't fit into a cookie")
 }
 
@@ -114,7 +114,7 @@ func TestCompactCookieFollowsTheConfiguration(t *testing.T) {
 			bob := p.signIn().reader
 			c.change(p)
 			p.apply()
-			bob.get("operations/{unused}").says(c.status)
+			bob.get("operations/{unused}").wantText(c.status)
 		})
 	}
 }
@@ -128,18 +128,18 @@ func TestStoreKeyAloneCannotForgeSession(t *testing.T) {
 		}
 		aead := must.Value(cipher.NewGCMWithRandomNonce(must.Value(aes.NewCipher(key))))
 		name := fmt.Sprintf("pawl-%.4x-session", sha256.Sum256(append([]byte(prefix), key...)))
-		with := func(proof claims) reader {
+		with := func(proof claims) webClient {
 			plain := must.Value(json.Marshal(claims{"Value": proof, "Until": time.Now().Unix() + 60}))
-			r := s.reader()
+			r := s.newClient()
 			r.header.Set("Cookie",
 				"__Host-"+name+"0="+base64.RawURLEncoding.EncodeToString(aead.Seal(nil, nil, plain, []byte(name))))
 			return r
 		}
 		bob := claims{"Principal": "bob", "Tenant": "acme", "Groups": []string{"lead"}, "Until": time.Now().Unix() + 60}
-		with(claims{"OpenID": true, "Person": bob}).get("").says(401)
+		with(claims{"OpenID": true, "Person": bob}).get("").wantText(401)
 
 		// This is version 0.2's cookie. It stays valid, because the identity provider signed its token.
-		with(claims{"OpenID": true, "Token": p.sign(claims{})}).get("").says(200)
+		with(claims{"OpenID": true, "Token": p.sign(claims{})}).get("").wantText(200)
 	})
 }
 
@@ -157,9 +157,9 @@ func TestRolesOfGroups(t *testing.T) {
 		s.ask("alice", "limit", money("limit.raise", "900.00", "A-1"), "")
 		giveRole("sales")
 		bob := p.signIn().reader
-		bob.get("requests/{limit}").says(200, "Bob Brown", "Approve this")
+		bob.get("requests/{limit}").wantText(200, "Bob Brown", "Approve this")
 		giveRole("treasury")
-		bob.get("requests/{limit}").says(200, "!Approve this")
+		bob.get("requests/{limit}").wantText(200, "!Approve this")
 	})
 }
 
@@ -170,9 +170,9 @@ func TestUnverifiedEmailCannotApprove(t *testing.T) {
 		p.apply()
 		p.idToken["email"] = "bob@example.com"
 		p.idToken["email_verified"] = false
-		p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this")
+		p.signIn().reader.get("requests/{ticket}").wantText(200, "!Approve this")
 		p.idToken["email_verified"] = true
-		p.signIn().reader.get("requests/{ticket}").says(200, "Approve this")
+		p.signIn().reader.get("requests/{ticket}").wantText(200, "Approve this")
 	})
 }
 
@@ -180,16 +180,16 @@ func TestExtraNamesBlockApproval(t *testing.T) { // [Q3]
 	withBothCookies(t, func(s *site, p *provider) {
 		s.ask("alice", "ticket", credit(), "")
 		p.idToken["preferred_username"] = strings.Repeat("a", 300)
-		p.signIn().reader.get("requests/{ticket}").says(200, "Approve this")
+		p.signIn().reader.get("requests/{ticket}").wantText(200, "Approve this")
 		p.idToken["email"] = "alice"
 		for _, verified := range []any{nil, false, true} {
 			p.idToken["email_verified"] = verified
-			p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this", "You can only deny")
+			p.signIn().reader.get("requests/{ticket}").wantText(200, "!Approve this", "You can only deny")
 		}
 		delete(p.idToken, "email")
 		p.idToken["preferred_username"] = "alice"
-		page := p.signIn().reader.get("requests/{ticket}").says(200, "!Approve this")
-		page.submit("decision", "deny").says(200, "You denied this")
+		page := p.signIn().reader.get("requests/{ticket}").wantText(200, "!Approve this")
+		page.submit("decision", "deny").wantText(200, "You denied this")
 	})
 }
 
@@ -204,7 +204,7 @@ func TestExtraNamesFromUserInfo(t *testing.T) { // [Q3]
 		p.userInfo = func(w http.ResponseWriter) {
 			reply(w, claims{"sub": "bob", "groups": "lead", claim: "alice", "email_verified": "true"})
 		}
-		p.signIn().reader.get("requests/{ticket}").says(200, "You can only deny")
+		p.signIn().reader.get("requests/{ticket}").wantText(200, "You can only deny")
 	}
 }
 
@@ -216,27 +216,27 @@ func TestOneClaimForUserAndRights(t *testing.T) {
 		p.settings.Rights = map[string][]service.Right{"bob@example.com": {service.Approve}}
 		p.apply()
 		p.idToken["email"] = "bob@example.com"
-		p.signIn().says(200, "bob@example.com", "Nothing needs you")
+		p.signIn().wantText(200, "bob@example.com", "Nothing needs you")
 		p.idToken["email"] = "eve@example.com"
-		p.signIn().says(403, "You signed in as eve@example.com", "None of your groups in the claim email")
+		p.signIn().wantText(403, "You signed in as eve@example.com", "None of your groups in the claim email")
 	})
 }
 
 func TestMissingGroups(t *testing.T) {
 	withBothCookies(t, func(s *site, p *provider) {
 		p.idToken["groups"] = []string{"sales"}
-		p.signIn().says(403, "You signed in as bob", "None of your groups in the claim groups", "Sign out")
+		p.signIn().wantText(403, "You signed in as bob", "None of your groups in the claim groups", "Sign out")
 		delete(p.idToken, "groups")
-		p.signIn().says(403, "You signed in as bob", "the claim groups is missing", "!200 groups")
+		p.signIn().wantText(403, "You signed in as bob", "the claim groups is missing", "!200 groups")
 
 		// The console must not call the address in the token.
 		p.idToken["_claim_names"] = claims{"groups": "src1"}
 		p.idToken["_claim_sources"] = claims{"src1": claims{"endpoint": issuer + "/getMemberObjects"}}
-		refusal := p.signIn().says(403, "the claim groups is missing", "more than 200 groups")
+		refusal := p.signIn().wantText(403, "the claim groups is missing", "more than 200 groups")
 		s.logs("principal=bob claim=groups overage=true")
 
 		p.idToken["groups"] = []string{"lead"}
-		p.click(refusal).says(200, "Nothing needs you")
+		p.click(refusal).wantText(200, "Nothing needs you")
 	})
 }
 
@@ -251,25 +251,25 @@ func TestUserInfo(t *testing.T) {
 		}
 	}
 	responds(200, claims{"sub": "bob", "org": "globex", "groups": groups(500, 255)})
-	p.signIn().says(403, "the claim groups is missing") // an upgrade gives nobody a right
+	p.signIn().wantText(403, "the claim groups is missing") // an upgrade gives nobody a right
 
 	p.options.UserInfo = true
 	p.apply()
-	p.signIn().says(200, "Nothing needs you")
+	p.signIn().wantText(200, "Nothing needs you")
 	s.logs("!globex")
 	responds(200, claims{"sub": "bob"})
-	p.signIn().says(403, "the claim groups is missing")
+	p.signIn().wantText(403, "the claim groups is missing")
 
 	responds(200, claims{"sub": "eve", "groups": "lead"})
-	p.signIn().says(403, "didn't sign you in")
+	p.signIn().wantText(403, "didn't sign you in")
 	responds(200, claims{"sub": "bob", "groups": groups(2000, 255)})
-	p.signIn().says(403, "didn't sign you in")
+	p.signIn().wantText(403, "didn't sign you in")
 	responds(500, "s3cret")
-	p.signIn().says(403, "didn't sign you in")
+	p.signIn().wantText(403, "didn't sign you in")
 	s.logs("sub claim in userinfo doesn't match", "at most 256 KiB", "responded with 500", "!s3cret")
 
 	p.idToken["groups"] = "lead"
-	p.signIn().says(200, "Nothing needs you")
+	p.signIn().wantText(200, "Nothing needs you")
 }
 
 func TestRenewalsEndWithTheLifetime(t *testing.T) {
@@ -277,18 +277,18 @@ func TestRenewalsEndWithTheLifetime(t *testing.T) {
 		bob := p.signIn().reader
 		for range 5 {
 			time.Sleep(2 * time.Hour)
-			p.pass(bob.get("health")).says(200, "Median time")
+			p.followRedirect(bob.get("health")).wantText(200, "Median time")
 		}
 		time.Sleep(2*time.Hour - time.Second)
 		late := bob.get("health")
 		time.Sleep(time.Second)
-		p.pass(late).says(403, "has ended")
-		p.click(bob.get("health").says(401)).says(200, "Median time")
+		p.followRedirect(late).wantText(403, "has ended")
+		p.click(bob.get("health").wantText(401)).wantText(200, "Median time")
 
 		time.Sleep(time.Minute)
 		p.lifetime = time.Minute
 		p.apply()
-		bob.get("health").says(401)
+		bob.get("health").wantText(401)
 	})
 }
 
@@ -297,7 +297,7 @@ func TestDisabledAtTheProvider(t *testing.T) {
 		bob := p.signIn().reader
 		p.disabled = true
 		time.Sleep(time.Hour + time.Minute)
-		p.pass(bob.get("")).says(403, "didn't sign you in")
+		p.followRedirect(bob.get("")).wantText(403, "didn't sign you in")
 	})
 }
 
@@ -306,25 +306,25 @@ func TestSignOut(t *testing.T) {
 		desk := p.signIn().reader
 		time.Sleep(2 * time.Hour)
 		renewal := desk.get("")
-		out := desk.send("POST", "sign-out", nil).says(200, "You signed out")
+		out := desk.send("POST", "sign-out", nil).wantText(200, "You signed out")
 		s.logs(`signed in to the console" principal=bob tenant=acme`,
 			`signed out of the console" principal=bob tenant=acme`)
 		if links := out.all(`href="(https:[^"]*)"`); links != nil { // Okta's sign-out needs the ID token
 			s.Errorf("the page links to %s", links)
 		}
-		p.pass(renewal).says(403, "has ended")
+		p.followRedirect(renewal).wantText(403, "has ended")
 
 		time.Sleep(30 * 24 * time.Hour)
 		next := desk.get("sign-in/openid")
 		if prompt := askedBy(next).Get("prompt"); prompt != "login" {
 			s.Errorf("the prompt is %q", prompt)
 		}
-		p.pass(next).says(403, "previous user is still signed in")
-		desk.get("").says(401)
+		p.followRedirect(next).wantText(403, "previous user is still signed in")
+		desk.get("").wantText(401)
 
 		p.askedAt = time.Now()
-		p.signIn().says(200) // in another browser
-		p.pass(desk.get("sign-in/openid")).says(200, "Nothing needs you")
+		p.signIn().wantText(200) // in another browser
+		p.followRedirect(desk.get("sign-in/openid")).wantText(200, "Nothing needs you")
 		time.Sleep(2 * time.Hour)
 		if askedBy(desk.get("")).Has("prompt") {
 			s.Error("a renewal asks for the password")
@@ -345,7 +345,7 @@ func TestSeveralTabs(t *testing.T) {
 		// The first tabs have lost their cookies, but the person is signed in by then.
 		for i := range tabs {
 			tab := (i + 40) % len(tabs)
-			arrived := p.pass(tabs[tab]).says(200)
+			arrived := p.followRedirect(tabs[tab]).wantText(200)
 			if want := fmt.Sprint(prefix, "operations?q=", tab); arrived.address != want {
 				s.Errorf("got %s, want %s", arrived.address, want)
 			}
@@ -357,7 +357,7 @@ func TestSlowAttemptKeepsThePage(t *testing.T) {
 	withBothCookies(t, func(_ *site, p *provider) {
 		tab := p.browser().get("sign-in/openid?next=health")
 		time.Sleep(time.Hour)
-		p.click(p.pass(tab).says(403, "took too long")).says(200, "Median time")
+		p.click(p.followRedirect(tab).wantText(403, "took too long")).wantText(200, "Median time")
 	})
 }
 
@@ -365,8 +365,8 @@ func TestAttemptBelongsToItsBrowser(t *testing.T) {
 	withBothCookies(t, func(_ *site, p *provider) {
 		tab := p.browser().get("sign-in/openid")
 		tab.reader = p.browser()
-		p.pass(tab).says(403, "another browser")
-		tab.reader.get("").says(401)
+		p.followRedirect(tab).wantText(403, "another browser")
+		tab.reader.get("").wantText(401)
 	})
 }
 
@@ -378,29 +378,29 @@ func TestLateFormKeepsItsText(t *testing.T) {
 		bob := p.signIn().reader
 		form := bob.get("requests/{ticket}")
 		time.Sleep(2 * time.Hour)
-		late := form.submit("decision", "approve", "reason", reason).says(401, "nothing was recorded", reason)
+		late := form.submit("decision", "approve", "reason", reason).wantText(401, "nothing was recorded", reason)
 
 		p.idToken["sub"] = "carol"
-		p.click(late).says(200, "Approve this", "!"+reason)
+		p.click(late).wantText(200, "Approve this", "!"+reason)
 		p.idToken["sub"] = "bob"
-		again := p.click(late).says(200, "Not recorded", reason, "Approve this")
-		bob.get("requests/{other}").says(200, "!"+reason)
-		again.submit("decision", "approve", "reason", reason).says(200, "You approved ticket", "!Not recorded")
+		again := p.click(late).wantText(200, "Not recorded", reason, "Approve this")
+		bob.get("requests/{other}").wantText(200, "!"+reason)
+		again.submit("decision", "approve", "reason", reason).wantText(200, "You approved ticket", "!Not recorded")
 	})
 }
 
 func TestOldFormKeepsItsText(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t).withStories()
+		s := newSite(t).withSampleData()
 		bob := s.signIn("bob")
 		form := bob.get("operations/{lost}/succeeded")
 		time.Sleep(13 * time.Hour)
 		long := strings.Repeat("語", 1000)
-		form.submit("reason", long).says(401, long)
+		form.submit("reason", long).wantText(401, long)
 
 		bob.send("POST", "sign-in", url.Values{"token": {"bob"}}) // in another tab
-		form.submit("reason", long).says(403, "form has expired", long)
-		again := form.submit("reason", "found it", "result", "cr_1").says(200, "Not recorded", "found it")
+		form.submit("reason", long).wantText(403, "form has expired", long)
+		again := form.submit("reason", "found it", "result", "cr_1").wantText(200, "Not recorded", "found it")
 		if got := again.all(`name="result"[^>]* value="([^"]*)"`); fmt.Sprint(got) != "[cr_1]" {
 			t.Errorf("the result is %q", got)
 		}

@@ -79,7 +79,8 @@ func TestOverviewCountsOnlyWhatViewerCanRead(t *testing.T) {
 		"kim":    {"auto-approved": 1},
 		"gil":    {},
 	} {
-		p := s.signIn(viewer).get("health").says(200, "!cut off", fmt.Sprint("Approved, not started", want["approved"]))
+		p := s.signIn(viewer).get("health").wantText(200, "!cut off",
+			fmt.Sprint("Approved, not started", want["approved"]))
 		got := map[string]int{}
 		for bar := range slices.Chunk(p.all(`, (\S*approved|denied|expired)(?: undecided)?: (\d+)</title>`), 2) {
 			got[bar[0]] += must.Value(strconv.Atoi(bar[1]))
@@ -88,7 +89,7 @@ func TestOverviewCountsOnlyWhatViewerCanRead(t *testing.T) {
 			t.Errorf("%s sees %v, want %v", viewer, got, want)
 		}
 	}
-	s.signIn("audrey").get("health").says(200, "Median time to a decision7 min")
+	s.signIn("audrey").get("health").wantText(200, "Median time to a decision7 min")
 }
 
 func TestOverviewSaysWhenItIsCutOff(t *testing.T) {
@@ -96,5 +97,5 @@ func TestOverviewSaysWhenItIsCutOff(t *testing.T) {
 	for n := range 5001 {
 		s.autoApprove(fmt.Sprint(n))
 	}
-	s.signIn("audrey").get("health").says(200, "This overview is cut off", "Auto-approved5,000")
+	s.signIn("audrey").get("health").wantText(200, "This overview is cut off", "Auto-approved5,000")
 }

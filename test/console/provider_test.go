@@ -145,16 +145,16 @@ func (p *provider) sign(more claims) string {
 }
 
 // browser returns a reader whose requests are navigations.
-func (p *provider) browser() reader {
-	r := p.site.reader()
+func (p *provider) browser() webClient {
+	r := p.site.newClient()
 	r.header.Set("Sec-Fetch-Mode", "navigate")
 	return r
 }
 
-func (p *provider) signIn() page { return p.pass(p.browser().get("sign-in/openid")) }
+func (p *provider) signIn() page { return p.followRedirect(p.browser().get("sign-in/openid")) }
 
-// pass follows a redirect to the provider, and returns the page at which the person arrives.
-func (p *provider) pass(from page) page {
+// followRedirect follows a redirect to the provider, and returns the page at which the person arrives.
+func (p *provider) followRedirect(from page) page {
 	from.Helper()
 	asked := askedBy(from)
 	back := url.Values{"state": {asked.Get("state")}}
@@ -180,5 +180,5 @@ func askedBy(p page) url.Values {
 // click follows the page's link to the provider.
 func (p *provider) click(on page) page {
 	on.Helper()
-	return p.pass(on.reader.get(on.all(`href="([^"]*sign-in/openid[^"]*)"`)[0]))
+	return p.followRedirect(on.reader.get(on.all(`href="([^"]*sign-in/openid[^"]*)"`)[0]))
 }

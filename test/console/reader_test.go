@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// reader calls the console's handler as a browser without JavaScript would, and uses no network.
-type reader struct {
+// webClient calls the console's handler as a browser without JavaScript would, and uses no network.
+type webClient struct {
 	*site
 	jar    http.CookieJar
 	header http.Header
@@ -24,22 +24,24 @@ type reader struct {
 type page struct {
 	*testing.T
 	*httptest.ResponseRecorder
-	reader  reader
+	reader  webClient
 	address string
 }
 
-func (s *site) reader() reader { return reader{s, must.Value(cookiejar.New(nil)), http.Header{}} }
+func (s *site) newClient() webClient {
+	return webClient{s, must.Value(cookiejar.New(nil)), http.Header{}}
+}
 
-func (s *site) signIn(token string) reader {
-	r := s.reader()
+func (s *site) signIn(token string) webClient {
+	r := s.newClient()
 	r.send("POST", "sign-in", url.Values{"token": {token}})
 	return r
 }
 
 // get reads a page. {name} in its address stands for an operation's ID.
-func (r reader) get(address string) page { return r.send("GET", address, nil) }
+func (r webClient) get(address string) page { return r.send("GET", address, nil) }
 
-func (r reader) send(method, address string, form url.Values) page {
+func (r webClient) send(method, address string, form url.Values) page {
 	address = regexp.MustCompile(`\{.*\}`).ReplaceAllStringFunc(address, func(name string) string {
 		return r.ids[strings.Trim(name, "{}")]
 	})
@@ -97,8 +99,8 @@ func (p page) text() string {
 		regexp.MustCompile(`<[^>]*>`).ReplaceAllString(p.Body.String(), ""))), " ")
 }
 
-// says checks the status and the text. A phrase that begins with ! must be absent.
-func (p page) says(status int, phrases ...string) page {
+// wantText checks the status and the text. A phrase that begins with ! must be absent.
+func (p page) wantText(status int, phrases ...string) page {
 	p.Helper()
 	if p.Code != status {
 		p.Errorf("%s has the status %d, want %d: %.900s", p.address, p.Code, status, p.text())

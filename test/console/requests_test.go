@@ -18,7 +18,7 @@ func (p page) tickets() []string { return p.all(`<td class="ticket"><code><bdi d
 func TestInboxOfABusyDay(t *testing.T) {
 	s := newSite(t).withBusyDay()
 	carol := s.signIn("carol") // who can't audit
-	p := carol.get("").says(200, "300 requests are waiting for you", "25 of 300",
+	p := carol.get("").wantText(200, "300 requests are waiting for you", "25 of 300",
 		"1,250.00 EUR", "Jonas Weber", "1 of 2", "same action denied")
 	if marks := p.all(`<mark>([^<]*)`); marks != nil {
 		t.Errorf("ordinary text has the marks %q", marks)
@@ -35,24 +35,24 @@ func TestInboxOfABusyDay(t *testing.T) {
 		"q=sup-4399": "1 of 1 that match", "q=Priya": "15 of 15", "kind=credit.create": "25 of 100", "q=parcel&kind=card.refund": "25 of 34",
 		"for=" + requesterID(3): "15 of 15", "q=SUP-3977": "No waiting request matches",
 	} {
-		carol.get("?"+query).says(200, "300 requests are waiting for you", want)
+		carol.get("?"+query).wantText(200, "300 requests are waiting for you", want)
 	}
-	carol.get("requests?q=SUP-3977").says(200, "denied", "Tomás Ortega")
-	if got := carol.get("requests?view=denied").says(200, "Waiting 300").
+	carol.get("requests?q=SUP-3977").wantText(200, "denied", "Tomás Ortega")
+	if got := carol.get("requests?view=denied").wantText(200, "Waiting 300").
 		tickets(); !slices.Equal(got, []string{"SUP-3977"}) {
 		t.Errorf("the denied requests are %v", got)
 	}
 	for query, status := range map[string]int{
 		"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 256): 400,
 	} {
-		carol.get("requests?" + query).says(status)
+		carol.get("requests?" + query).wantText(status)
 	}
 	s.signIn("dana").get("").
-		says(200, "250 requests are waiting for you", "50 requests are waiting for another approver")
-	s.signIn("root").get("health").says(200, "Awaiting a decision", "300", "Undelivered notifications0")
-	s.signIn("bob").get("health").says(200, "!Awaiting a decision")
+		wantText(200, "250 requests are waiting for you", "50 requests are waiting for another approver")
+	s.signIn("root").get("health").wantText(200, "Awaiting a decision", "300", "Undelivered notifications0")
+	s.signIn("bob").get("health").wantText(200, "!Awaiting a decision")
 
-	text := carol.get("requests/{SUP-4105}").says(200, "Refund 1,250.00 EUR", "items 2 items",
+	text := carol.get("requests/{SUP-4105}").wantText(200, "Refund 1,250.00 EUR", "items 2 items",
 		"Mei Chen at acme "+requesterID(5), "!Check the amount").text()
 	above, _, _ := strings.Cut(text, "Approve this")
 	for _, want := range []string{
@@ -62,9 +62,9 @@ func TestInboxOfABusyDay(t *testing.T) {
 			t.Errorf("%q isn't above the buttons: %s", want, text)
 		}
 	}
-	carol.get("?q=SUP-4144").says(200, "unclear amount")
-	carol.get("requests/{SUP-4144}").says(200, "Check the amount", "1.250 minor units of eur")
-	carol.get("requests/{SUP-4110}").says(200, "The same action was denied before",
+	carol.get("?q=SUP-4144").wantText(200, "unclear amount")
+	carol.get("requests/{SUP-4144}").wantText(200, "Check the amount", "1.250 minor units of eur")
+	carol.get("requests/{SUP-4110}").wantText(200, "The same action was denied before",
 		"SUP-3977 for Tomás Ortega", "Dana Whitfield denied it: “The card was reported as stolen”")
 }
 
@@ -74,16 +74,16 @@ func TestDecisionOpensNextRequest(t *testing.T) {
 		s.ask("alice", name, money("credit.create", "1.00", "for "+name), "")
 	}
 	carol := s.signIn("carol")
-	carol.get("requests/{a-2}?previous="+s.ids["a-1"]).says(200, "!You approved", "!You denied")
-	second := carol.get("requests/{a-1}/skip?q=a-").says(200, "for a-2", "I have read", "!You approved")
+	carol.get("requests/{a-2}?previous="+s.ids["a-1"]).wantText(200, "!You approved", "!You denied")
+	second := carol.get("requests/{a-1}/skip?q=a-").wantText(200, "for a-2", "I have read", "!You approved")
 	third := second.submit("decision", "deny", "read", "yes").
-		says(200, "You denied a-2", "Next, alice asks for your approval of a-3 2 requests left",
+		wantText(200, "You denied a-2", "Next, alice asks for your approval of a-3 2 requests left",
 			"left Credit 1.00 USD to account “for a-3”")
-	third.submit("decision", "approve").says(400, "Confirm that you have read")
-	first := third.submit("decision", "approve", "read", "yes").says(200, "You approved a-3", "for a-1")
-	first.submit("decision", "approve", "read", "yes").says(200, "You approved this", "!Approve this")
-	carol.get("").says(200, "1 request is waiting for you", "b-1")
-	carol.get("requests/{b-1}/skip").says(200, "1 request is waiting for you")
+	third.submit("decision", "approve").wantText(400, "Confirm that you have read")
+	first := third.submit("decision", "approve", "read", "yes").wantText(200, "You approved a-3", "for a-1")
+	first.submit("decision", "approve", "read", "yes").wantText(200, "You approved this", "!Approve this")
+	carol.get("").wantText(200, "1 request is waiting for you", "b-1")
+	carol.get("requests/{b-1}/skip").wantText(200, "1 request is waiting for you")
 }
 
 func TestApproverCanRetractApproval(t *testing.T) {
@@ -93,16 +93,16 @@ func TestApproverCanRetractApproval(t *testing.T) {
 		s.answer("carol", name, true, "")
 	}
 	carol := s.signIn("carol")
-	s.signIn("bob").get("requests/{early}").says(200, "!Retract").
-		submit("seen", s.ids["early"], "decision", "deny").says(410, "Not recorded")
-	form := carol.get("requests/{early}").says(200, "You approved this", "Retract your approval")
+	s.signIn("bob").get("requests/{early}").wantText(200, "!Retract").
+		submit("seen", s.ids["early"], "decision", "deny").wantText(410, "Not recorded")
+	form := carol.get("requests/{early}").wantText(200, "You approved this", "Retract your approval")
 	for range 2 {
 		form.submit("decision", "deny", "reason", "wrong account").
-			says(200, "You denied this", "wrong account", "!Retract")
+			wantText(200, "You denied this", "wrong account", "!Retract")
 	}
 	form = carol.get("requests/{late}")
 	s.answer("dana", "late", true, "")
-	form.submit("decision", "deny").says(409, "Not recorded", "approved before your denial arrived", "!Retract")
+	form.submit("decision", "deny").wantText(409, "Not recorded", "approved before your denial arrived", "!Retract")
 }
 
 func TestWithdrawAndStop(t *testing.T) {
@@ -112,8 +112,8 @@ func TestWithdrawAndStop(t *testing.T) {
 	} {
 		t.Run(c.page, func(t *testing.T) {
 			s := newSite(t)
-			s.person("alice", "acme", service.Execute)
-			s.person("erin", "acme", service.Execute, service.Audit)
+			s.addUser("alice", "acme", service.Execute)
+			s.addUser("erin", "acme", service.Execute, service.Audit)
 			for _, name := range []string{"waiting", "approved", "started"} {
 				s.ask("alice", name, money("credit.create", "1.00", name), "")
 			}
@@ -121,20 +121,20 @@ func TestWithdrawAndStop(t *testing.T) {
 			s.answer("dana", "started", true, "")
 			who := s.signIn(c.who)
 			for _, other := range []string{c.other, "erin", "carol"} {
-				s.signIn(other).get("requests/{waiting}").says(200, "!"+c.link)
+				s.signIn(other).get("requests/{waiting}").wantText(200, "!"+c.link)
 			}
-			s.signIn("gil").get("requests/{waiting}/revoke").says(404)
+			s.signIn("gil").get("requests/{waiting}/revoke").wantText(404)
 			for _, name := range []string{"{waiting}", "{approved}"} {
-				who.get("requests/"+name).says(200, c.link)
+				who.get("requests/"+name).wantText(200, c.link)
 				form := who.get("requests/" + name + "/" + c.page)
 				for range 2 {
 					form.submit("reason", "a mistake").
-						says(200, "Nothing ran, and nothing will", "a mistake", "!Not recorded", "!"+c.link)
+						wantText(200, "Nothing ran, and nothing will", "a mistake", "!Not recorded", "!"+c.link)
 				}
 			}
 			form := who.get("requests/{started}/" + c.page)
 			s.run("grant", "started", money("credit.create", "1.00", "started"), api.Succeeded)
-			form.submit("reason", "too late").says(409, "Not recorded", "The action happened")
+			form.submit("reason", "too late").wantText(409, "Not recorded", "The action happened")
 		})
 	}
 }
@@ -147,7 +147,7 @@ func TestEarlierSubmissionsAppearOnlyInHistory(t *testing.T) {
 	s.clock.Advance(25 * time.Hour)
 	s.ask("alice", "payout", payout, "second reason")
 	above, below, _ := strings.Cut(s.signIn("carol").get("requests/{payout}").
-		says(200, "second reason", "0 of 2").text(), "Approve this")
+		wantText(200, "second reason", "0 of 2").text(), "Approve this")
 	if strings.Contains(above, "first reason") || strings.Contains(above, "old yes") ||
 		!strings.Contains(below, "old yes") {
 		t.Errorf("the earlier submission belongs only in the history: %s | %s", above, below)
@@ -182,14 +182,14 @@ func TestTicketLink(t *testing.T) {
 
 func TestStoppedIsNotWithdrawn(t *testing.T) {
 	s := newSite(t)
-	s.person("alice", "acme", service.Execute)
+	s.addUser("alice", "acme", service.Execute)
 	s.ask("alice", "first", credit(), "")
 	s.ask("alice", "second", credit(), "")
 	alice := s.signIn("alice")
 	s.signIn("bob").get("requests/{first}/revoke").submit("reason", "a mistake").
-		says(200, "bob stopped this request", "!withdrawn")
-	alice.get("requests/{first}").says(200, "An operator stopped this request", "!withdrawn")
-	alice.get("requests/{second}/withdraw").submit("reason", "a mistake").says(200, "withdrawn", "!stopped")
+		wantText(200, "bob stopped this request", "!withdrawn")
+	alice.get("requests/{first}").wantText(200, "An operator stopped this request", "!withdrawn")
+	alice.get("requests/{second}/withdraw").submit("reason", "a mistake").wantText(200, "withdrawn", "!stopped")
 }
 
 func TestLimitInTheSentencesFormat(t *testing.T) {
@@ -201,6 +201,6 @@ func TestLimitInTheSentencesFormat(t *testing.T) {
 		"above":      {details: `{"amount":72000,"currency":"eur","order":"A-1"}`, want: "card.refund: 2 people"},
 	} {
 		s.ask("alice", name, api.Intent{Kind: "card.refund", Details: []byte(c.details)}, "")
-		bob.get("requests/"+s.ids[name]).says(200, c.want)
+		bob.get("requests/"+s.ids[name]).wantText(200, c.want)
 	}
 }

@@ -26,17 +26,17 @@ func TestSessionEndsWithLifetimeOrToken(t *testing.T) {
 		bob, carol, link := s.signIn("bob"), s.signIn("carol"), s.console.SignInLink("bob")
 		s.console = must.Value(console.New(s.api, console.Options{URL: prefix, Tokens: true})) // another instance
 		time.Sleep(12*time.Hour - time.Second)
-		s.reader().get(link+"&next=health").says(200, "Median time")
-		newSite(t).reader().get(link).says(403)
-		carol.get("").says(200)
+		s.newClient().get(link+"&next=health").wantText(200, "Median time")
+		newSite(t).newClient().get(link).wantText(403)
+		carol.get("").wantText(200)
 		delete(s.tokens, service.HashToken("carol"))
-		carol.get("").says(401)
-		s.person("bob", "acme", service.Approve)
-		bob.get("health").says(403)
+		carol.get("").wantText(401)
+		s.addUser("bob", "acme", service.Approve)
+		bob.get("health").wantText(403)
 		time.Sleep(time.Second)
-		bob.get("").says(401)
-		bob.send("POST", "requests/x", nil).says(401, "nothing was recorded")
-		s.reader().get(link).says(403, "expired")
+		bob.get("").wantText(401)
+		bob.send("POST", "requests/x", nil).wantText(401, "nothing was recorded")
+		s.newClient().get(link).wantText(403, "expired")
 	})
 }
 
@@ -47,17 +47,17 @@ func TestQuotaIsShared(t *testing.T) {
 			Name: "slow", Rights: []service.Right{service.Audit}, Rate: 3,
 		}
 		slow, r := s.signIn("slow"), httptest.NewRequest("GET", "/v1/operations", nil)
-		slow.get("").says(200)
+		slow.get("").wantText(200)
 		r.Header.Set("Authorization", "Bearer slow")
 		s.api.ServeHTTP(httptest.NewRecorder(), r)
-		slow.get("").says(429)
+		slow.get("").wantText(429)
 	})
 }
 
 func TestSignInUsesSecureCookiesAndSafeRedirects(t *testing.T) {
 	s, token := newSite(t), strings.Repeat("t", 8<<10)
 	s.tokens[service.HashToken(token)] = s.tokens[service.HashToken("bob")]
-	s.signIn(token).get("").says(200)
+	s.signIn(token).get("").wantText(200)
 	w := httptest.NewRecorder()
 	s.console.ServeHTTP(w, httptest.NewRequest("GET", s.console.SignInLink(token), nil))
 	if w.Code != http.StatusSeeOther {
@@ -72,7 +72,8 @@ func TestSignInUsesSecureCookiesAndSafeRedirects(t *testing.T) {
 	for _, next := range []string{
 		"/other.example", "../../x", `\other.example`, "https://other.example", "health/../..", "sign-in?link=x",
 	} {
-		if p := s.reader().send("POST", "sign-in", url.Values{"token": {"bob"}, "next": {next}}); p.address != prefix {
+		if p := s.newClient().send("POST", "sign-in",
+			url.Values{"token": {"bob"}, "next": {next}}); p.address != prefix {
 			t.Errorf("%s leads to %s", next, p.address)
 		}
 	}
@@ -86,11 +87,11 @@ func TestOnlyConfiguredSignInMethodsWork(t *testing.T) {
 	) (service.Credential, error) {
 		return s.tokens.Authenticate(r.Context(), r.Header.Get("User"))
 	}}))
-	bob.get("").says(401, "!token")
-	bob.get(s.console.SignInLink("bob")).says(403)
-	bob.get("sign-in/openid").says(404)
+	bob.get("").wantText(401, "!token")
+	bob.get(s.console.SignInLink("bob")).wantText(403)
+	bob.get("sign-in/openid").wantText(404)
 	bob.header.Set("User", "carol")
-	bob.get("").says(200, "carol", "!Sign out")
+	bob.get("").wantText(200, "carol", "!Sign out")
 }
 
 // TestTokenStaysSecret: an authenticator's error can quote the token [S2].
@@ -104,7 +105,7 @@ func TestTokenStaysSecret(t *testing.T) {
 			}, &service.Options{Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
 		api.Stop()
 		s.console = must.Value(console.New(api, console.Options{URL: prefix, Tokens: true}))
-		p := s.reader().send("POST", "sign-in", url.Values{"token": {"s3cret"}}).says(status)
+		p := s.newClient().send("POST", "sign-in", url.Values{"token": {"s3cret"}}).wantText(status)
 		if log := s.log.String(); strings.Contains(log+p.Body.String(), "s3cret") || !strings.Contains(log, "is odd") {
 			t.Error(log)
 		}

@@ -106,17 +106,17 @@ func newSite(t *testing.T) *site {
 		"credit.create": "https://support.example/tickets/{$id}",
 		"card.refund":   "https://support.example/tickets/{$id}",
 	}}))
-	s.person("bob", "acme", service.Approve, service.Operate, service.Revoke)
-	s.person("carol", "acme", service.Approve)
-	s.person("dana", "acme", service.Approve)
-	s.person("audrey", "acme", service.Audit)
-	s.person("gil", "globex", service.Approve, service.Operate, service.Revoke)
-	s.person("root", "", service.Operate, service.Revoke)
+	s.addUser("bob", "acme", service.Approve, service.Operate, service.Revoke)
+	s.addUser("carol", "acme", service.Approve)
+	s.addUser("dana", "acme", service.Approve)
+	s.addUser("audrey", "acme", service.Audit)
+	s.addUser("gil", "globex", service.Approve, service.Operate, service.Revoke)
+	s.addUser("root", "", service.Operate, service.Revoke)
 	return s
 }
 
-// person adds a credential that is limited to its tenant, if it has one.
-func (s *site) person(name, tenant string, rights ...service.Right) {
+// addUser adds a credential that is limited to its tenant, if it has one.
+func (s *site) addUser(name, tenant string, rights ...service.Right) {
 	c := service.Credential{Name: name, Caller: pawl.Caller{Principal: name, Tenant: tenant}, Rights: rights}
 	if tenant != "" {
 		c.Limits.Tenants = []string{tenant}
@@ -215,8 +215,8 @@ func (s *site) release(who, kind string) {
 	}
 }
 
-// withStories adds a day of operations and requests in each state.
-func (s *site) withStories() *site {
+// withSampleData adds a day of operations and requests in each state.
+func (s *site) withSampleData() *site {
 	s.issue("expired", refund("14.00"))
 	for n := range 90 {
 		s.run("key", fmt.Sprint("order-", n), refund(fmt.Sprint(10+n*37%200, ".50")),

@@ -14,7 +14,7 @@ import (
 
 // withQueue adds 60 requests that any of bob, carol, dana, and erik can approve.
 func (s *site) withQueue() *site {
-	s.person("erik", "acme", service.Approve)
+	s.addUser("erik", "acme", service.Approve)
 	for n := range 60 {
 		s.ask("alice", fmt.Sprint("t-", n), money("credit.create", "1.00", fmt.Sprint("A-", n)), "")
 	}
@@ -25,12 +25,13 @@ func TestSlowerApproverMovesOnAndUrgentRequestsStayFirst(t *testing.T) {
 	s := newSite(t).withQueue()
 	open := s.signIn("carol").get("requests/{t-0}")
 	s.answer("dana", "t-0", true, "")
-	open = open.submit("decision", "approve").says(200, "dana had already approved t-0", "!Requestt-1 ", "I have read")
+	open = open.submit("decision", "approve").wantText(200, "dana had already approved t-0", "!Requestt-1 ",
+		"I have read")
 	alone := s.signIn("bob").get("requests/{t-3}")
 
 	s.ask("agent", "urgent", api.Intent{Kind: "tool.call", Details: []byte(`{"tool":"a","server":"b"}`)}, "")
 	for _, p := range []page{open, alone} {
-		p.submit("decision", "approve", "read", "yes").says(200, "You approved", "Run a on b")
+		p.submit("decision", "approve", "read", "yes").wantText(200, "You approved", "Run a on b")
 	}
 }
 
@@ -42,7 +43,7 @@ func TestSharedQueueKeepsToolCallsInOrder(t *testing.T) {
 	}
 	open := s.signIn("carol").get("requests/{call-0}")
 	s.answer("dana", "call-0", true, "")
-	open.submit("decision", "approve").says(200, "approval of call-1 ")
+	open.submit("decision", "approve").wantText(200, "approval of call-1 ")
 }
 
 func TestLateDenialSaysWhoCanStillAct(t *testing.T) {
@@ -50,11 +51,11 @@ func TestLateDenialSaysWhoCanStillAct(t *testing.T) {
 	s.ask("alice", "t", credit(), "")
 	operator, approver := s.signIn("bob").get("requests/{t}"), s.signIn("carol").get("requests/{t}")
 	s.answer("dana", "t", true, "")
-	operator.submit("decision", "deny").says(409, "Not recorded", "you can stop the request")
+	operator.submit("decision", "deny").wantText(409, "Not recorded", "you can stop the request")
 	approver.submit("decision", "deny", "reason", "fraud").
-		says(409, "alice, can withdraw it", "an operator with the revoke permission", "fraud", "!you can")
+		wantText(409, "alice, can withdraw it", "an operator with the revoke permission", "fraud", "!you can")
 	s.run("grant", "t", credit(), "")
-	operator.submit("decision", "deny").says(409, "no one can stop it", "!you can")
+	operator.submit("decision", "deny").wantText(409, "no one can stop it", "!you can")
 }
 
 func TestEachStateHasOneLabel(t *testing.T) {
@@ -77,7 +78,7 @@ func TestEachStateHasOneLabel(t *testing.T) {
 				t.Errorf("%s labels a request that is %s as %q", address, label, got)
 			}
 			if label != "approved" {
-				p.says(200, "!revoked", "!production")
+				p.wantText(200, "!revoked", "!production")
 			}
 		}
 	}
@@ -90,9 +91,9 @@ func TestFormsFromConfiguredOriginPassProxy(t *testing.T) {
 	for origin, want := range map[string]int{
 		"https://public.example": 200, "http://public.example": 403, "https://public.example:8443": 403, "null": 403,
 	} {
-		r := s.reader()
+		r := s.newClient()
 		r.header.Set("Origin", origin)
-		r.send("POST", "sign-in", url.Values{"token": {"bob"}}).says(want)
+		r.send("POST", "sign-in", url.Values{"token": {"bob"}}).wantText(want)
 	}
 }
 
@@ -103,6 +104,6 @@ func TestFilteredExportHasAmounts(t *testing.T) {
 	s.answer("dana", "ticket", true, "")
 	s.run("grant", "ticket", intent, "")
 	for _, query := range []string{"", "for=alice", "q=ticket", "view=progress"} {
-		s.signIn("audrey").get("operations.csv?"+query).says(200, ",612.50,USD")
+		s.signIn("audrey").get("operations.csv?"+query).wantText(200, ",612.50,USD")
 	}
 }

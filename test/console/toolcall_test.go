@@ -24,16 +24,16 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 	fields := []string{"arguments.path", "arguments.content", "meta.tenant", "server", "tool"}
 	const names = `<dt><bdi dir="ltr">([^<]*)`
 	p := bob.get("requests/{first}").
-		says(200, "Call write_file of files with path /a", "3 lines", "<b>one", "twoU+202E", "!canceled")
+		wantText(200, "Call write_file of files with path /a", "3 lines", "<b>one", "twoU+202E", "!canceled")
 	if got := p.all(names); !slices.Equal(got, fields) {
 		t.Errorf("the request has the fields %q", got)
 	}
 
 	_, _ = s.as("alice").Annotate(s.Context(), api.Ask{ID: "first", Intent: call}, api.Annotation{Canceled: true})
-	bob.get("").says(200, "canceled; approving still runs it")
-	bob.get("requests/{first}").says(200, "canceled this call", "Approving still runs it")
+	bob.get("").wantText(200, "canceled; approving still runs it")
+	bob.get("requests/{first}").wantText(200, "canceled this call", "Approving still runs it")
 	s.answer("bob", "first", true, "")
-	bob.get("requests/{first}").says(200, "!canceled")
+	bob.get("requests/{first}").wantText(200, "!canceled")
 
 	task := must.Value(s.as("alice").AdmitTask(s.Context(), api.TaskRequest{
 		Request: api.Request{Under: api.Under{"grant": "first"}},
@@ -52,13 +52,13 @@ func TestToolCallPageShowsArgumentsAndCancellation(t *testing.T) {
 		reordered = call
 	}
 	const resolved = "recorded the earlier call as failed"
-	s.signIn("carol").get("requests/{third}").says(200, "The same action started").
-		submit("decision", "approve").says(200, "!"+resolved)
-	p = bob.get("requests/{second}").says(200, "The same action", "follows the earlier call first", "!"+resolved)
+	s.signIn("carol").get("requests/{third}").wantText(200, "The same action started").
+		submit("decision", "approve").wantText(200, "!"+resolved)
+	p = bob.get("requests/{second}").wantText(200, "The same action", "follows the earlier call first", "!"+resolved)
 	if !strings.Contains(p.Body.String(), `requests/`+s.ids["first"]+`"`) {
 		t.Error("the page doesn't link the earlier call")
 	}
-	p.submit("decision", "approve").says(200, resolved)
+	p.submit("decision", "approve").wantText(200, resolved)
 }
 
 func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
@@ -67,17 +67,17 @@ func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
 	w, _ := s.as("alice").Ask(s.Context(), api.Ask{ID: "edit", Intent: call, Agent: "<i>host", Directory: "/srv/shop"})
 	s.ids["edit"] = w.OperationID
 	bob := s.signIn("bob")
-	p := bob.get("requests/{edit}").says(200, "<i>host self-reported", "/srv/shop", "!exited")
+	p := bob.get("requests/{edit}").wantText(200, "<i>host self-reported", "/srv/shop", "!exited")
 	const changed = `(?s)class="removed">.*?(limit = 10).*?class="added">[^\n]*?&lt;b&gt;90[^\n]*?202E`
 	if p.all(changed) == nil {
 		t.Errorf("the page has no escaped diff:\n%s", p.Body)
 	}
 
 	_, _ = s.as("alice").Annotate(s.Context(), api.Ask{ID: "edit", Intent: call}, api.Annotation{Exited: true})
-	bob.get("").says(200, "agent exited; approving still runs it")
-	bob.get("requests/{edit}").says(200, "The agent exited", "!canceled")
+	bob.get("").wantText(200, "agent exited; approving still runs it")
+	bob.get("requests/{edit}").wantText(200, "The agent exited", "!canceled")
 	s.answer("bob", "edit", true, "")
-	bob.get("requests/{edit}").says(200, "!exited")
+	bob.get("requests/{edit}").wantText(200, "!exited")
 }
 
 func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
@@ -91,7 +91,7 @@ func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
 		s.ask("alice", name, call, "")
 		want = append(want, s.ids[name])
 	}
-	p := s.signIn("carol").get("").says(200, "103 requests are waiting for you")
+	p := s.signIn("carol").get("").wantText(200, "103 requests are waiting for you")
 	got := p.rows()
 	for p.all(`(rel="next")`) != nil {
 		p = p.next()

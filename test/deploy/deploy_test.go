@@ -36,7 +36,7 @@ func TestContainersRunAnActionOnce(t *testing.T) {
 	if os.Geteuid() != 0 {
 		needtest.Missing(t, "only root can run containers without Docker")
 	}
-	database, err := url.Parse(pgtest.Shared(t, pgtest.Newest(t)).Database(t))
+	database, err := url.Parse(pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	if err != nil {
 		t.Fatal(err)
 	}

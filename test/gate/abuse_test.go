@@ -23,16 +23,16 @@ func (alwaysRejects) Precheck(context.Context, pawl.Call[credit]) error {
 func TestHangingHandlersDontStopRecovery(t *testing.T) { // [E6]
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) { return pawl.Outcome{}, nil }
 		}))
 		for _, id := range strings.Fields("1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17") {
 			_, err := p.Execute(w.Context(), under(id))
-			w.fails("without an outcome", err, pawl.ErrPending)
+			w.wantErr("without an outcome", err, pawl.ErrPending)
 		}
 		w.config.Passive = false
 		wake := make(chan struct{})
-		w.start(w.teller(func(t *teller) {
+		w.start(w.newHandler(func(t *bankHandler) {
 			t.find = func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error) {
 				<-wake // and ignores its context
 				return credit{}, pawl.Outcome{}, nil
@@ -44,10 +44,10 @@ func TestHangingHandlersDontStopRecovery(t *testing.T) { // [E6]
 			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
 				return pawl.NotSent("no connection"), nil
 			})
-		w.fails("a call that wasn't sent", err, pawl.ErrPending)
+		w.wantErr("a call that wasn't sent", err, pawl.ErrPending)
 		time.Sleep(2 * time.Minute)
-		if w.bank.called() != 1 {
-			w.Errorf("%d calls, want one: hanging lookups hold up another kind", w.bank.called())
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d calls, want one: hanging lookups hold up another kind", w.bank.callCount())
 		}
 		close(wake)
 	})
@@ -62,7 +62,7 @@ func refund(w *world) pawl.Intent {
 func TestRejectionsDontRevealWhetherAGrantWasUsed(t *testing.T) { // [A7, S1]
 	scenario(t, func(w *world) {
 		p := w.start()
-		other := w.start(pawl.Handle(alwaysRejects{teller{bank: w.bank}}))
+		other := w.start(pawl.Handle(alwaysRejects{bankHandler{bank: w.bank}}))
 		unused, used := w.issue(p, "ticket-1"), w.issue(p, "ticket-2")
 		_, err := p.Execute(w.Context(), used)
 		w.ok(err)
@@ -93,8 +93,8 @@ func TestAnErasedOperationIsStillRecognized(t *testing.T) { // [A8]
 		for _, intent := range []pawl.Intent{nil, c250} {
 			r.Intent = intent
 			again, err := p.Execute(w.Context(), r)
-			if err != nil || again.ID != op.ID || w.bank.called() != 1 {
-				w.Errorf("with the intent %v: %+v, %v, and %d calls", intent, again, err, w.bank.called())
+			if err != nil || again.ID != op.ID || w.bank.callCount() != 1 {
+				w.Errorf("with the intent %v: %+v, %v, and %d calls", intent, again, err, w.bank.callCount())
 			}
 		}
 	})
@@ -107,18 +107,18 @@ func TestAClosedGateStartsNothing(t *testing.T) { // [E7]
 		w.ok(err)
 		w.ok(g.Close())
 		_, err = g.Issue(w.Context(), pawl.Approval{ID: "ticket-42", By: "bob", For: ana, Intent: c250})
-		w.fails("Issue", err, pawl.ErrUnavailable)
+		w.wantErr("Issue", err, pawl.ErrUnavailable)
 		_, err = pawl.ExecuteTx(w.Context(), g, under("order-17"),
 			func(context.Context, *[]string, pawl.Call[credit]) (any, error) { return nil, nil })
-		w.fails("ExecuteTx", err, pawl.ErrNotConfirmed)
+		w.wantErr("ExecuteTx", err, pawl.ErrNotConfirmed)
 	})
 }
 
 func TestLogsHideHandlersTextsAndTokens(t *testing.T) { // [S2]
 	scenario(t, func(w *world) {
-		p := w.start(pawl.Handle(alwaysRejects{teller{bank: w.bank}}))
+		p := w.start(pawl.Handle(alwaysRejects{bankHandler{bank: w.bank}}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("a refusal", err, pawl.ErrRefused)
+		w.wantErr("a refusal", err, pawl.ErrRefused)
 		if strings.Contains(w.log(), "4711") {
 			w.Errorf("the log has a handler's text: %s", w.log())
 		}
@@ -139,12 +139,12 @@ func TestTypedNilsAreInvalid(t *testing.T) {
 		var intent *credit
 		var grant *pawl.Grant
 		_, err := p.Execute(w.Context(), pawl.Request{Under: pawl.Key("order-17"), Caller: ana, Intent: intent})
-		w.fails("a nil intent", err, pawl.ErrInvalid)
+		w.wantErr("a nil intent", err, pawl.ErrInvalid)
 		_, err = p.Execute(w.Context(), pawl.Request{Under: grant, Caller: ana})
-		w.fails("a nil grant", err, pawl.ErrInvalid)
-		w.fails("revoking it", p.Revoke(w.Context(), grant, pawl.Revocation{By: "bob"}), pawl.ErrInvalid)
-		var handler *teller
+		w.wantErr("a nil grant", err, pawl.ErrInvalid)
+		w.wantErr("revoking it", p.Revoke(w.Context(), grant, pawl.Revocation{By: "bob"}), pawl.ErrInvalid)
+		var handler *bankHandler
 		_, err = pawl.New(w.Context(), w.store, nil, pawl.Handle[credit](handler))
-		w.fails("a nil handler", err, pawl.ErrMisconfigured)
+		w.wantErr("a nil handler", err, pawl.ErrMisconfigured)
 	})
 }

@@ -19,35 +19,35 @@ import (
 
 func TestCase_CA8_LostAdmission(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller((*teller).keepKeys))
+		p := w.start(w.newHandler((*bankHandler).keepKeys))
 		r := w.issue(p, "ticket-42")
 		// The row can be read, but no write is confirmed.
-		p.link.disturb(func(call string) fault { return fault{lose: call != "Find"} })
+		p.link.setFaults(func(call string) fault { return fault{lose: call != "Find"} })
 		_, err := p.Execute(w.Context(), r)
-		w.fails("the lost response", err, pawl.ErrNotConfirmed)
+		w.wantErr("the lost response", err, pawl.ErrNotConfirmed)
 		time.Sleep(10 * time.Second)
 		_, err = p.Execute(w.Context(), r)
-		w.fails("the same request", err, pawl.ErrPending)
-		if calls := w.bank.called(); calls != 0 {
+		w.wantErr("the same request", err, pawl.ErrPending)
+		if calls := w.bank.callCount(); calls != 0 {
 			w.Errorf("%d calls, want none: nothing was confirmed [A3]", calls)
 		}
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		time.Sleep(time.Hour)
 		_, err = p.Execute(w.Context(), r)
 		w.ok(err) // the grant expired, and the operation is recorded
-		w.ends(p, r, pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, r, pawl.StatusSucceeded, 1)
 	})
 }
 
 func TestCase_CA9_CD13_CallersLeaveAtAnyTime(t *testing.T) { // [E1]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(10 * time.Millisecond)
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), ctx.Err()
 			}
 		}))
-		p.link.disturb(func(string) fault { return fault{before: 5 * time.Millisecond, after: 5 * time.Millisecond} })
+		p.link.setFaults(func(string) fault { return fault{before: 5 * time.Millisecond, after: 5 * time.Millisecond} })
 		seen := map[driver.Class]int{}
 		for i := range 20 {
 			r := under(fmt.Sprint("order-", i))
@@ -56,12 +56,12 @@ func TestCase_CA9_CD13_CallersLeaveAtAnyTime(t *testing.T) { // [E1]
 			cancel()
 			seen[driver.ClassOf(err)]++
 			time.Sleep(time.Second)
-			w.ends(p, r, pawl.StatusSucceeded, 1)
+			w.wantOutcome(p, r, pawl.StatusSucceeded, 1)
 		}
 		left, leave := context.WithCancel(w.Context())
 		leave()
 		_, err := p.Execute(left, under("order-99"))
-		w.fails("a caller who left before", err, pawl.ErrNotConfirmed)
+		w.wantErr("a caller who left before", err, pawl.ErrNotConfirmed)
 		time.Sleep(time.Second)
 		if len(w.operations()) != 20 {
 			w.Errorf("%d operations, want 20", len(w.operations()))
@@ -84,7 +84,7 @@ func TestCase_CA10_AUsedGrantIsRefusedToOthers(t *testing.T) {
 			{Principal: "ana", Tenant: "acme", IdentityProvider: "x"},
 		} {
 			op, err := p.Execute(w.Context(), pawl.Request{Under: r.Under, Caller: c, Intent: c250})
-			w.fails(fmt.Sprint(c), err, pawl.ErrRefused)
+			w.wantErr(fmt.Sprint(c), err, pawl.ErrRefused)
 			if op.ID != "" || op.Details != nil {
 				w.Errorf("%v sees %+v", c, op)
 			}
@@ -96,13 +96,13 @@ func TestCase_CA10_AUsedGrantIsRefusedToOthers(t *testing.T) {
 				return driver.Change{Write: true, Next: o}, nil
 			}))
 		_, err = p.Execute(w.Context(), r)
-		w.fails("a planted row", err, "")
+		w.wantErr("a planted row", err, "")
 	})
 }
 
 func TestCase_CA19_CE8_ARequestInFlight(t *testing.T) { // [B1]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(time.Second)
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
@@ -113,15 +113,15 @@ func TestCase_CA19_CE8_ARequestInFlight(t *testing.T) { // [B1]
 		click.Go(func() { first, _ = p.Execute(w.Context(), under("order-17")) })
 		time.Sleep(5 * time.Millisecond)
 		second, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("the second click", err, pawl.ErrPending)
+		w.wantErr("the second click", err, pawl.ErrPending)
 		_, err = p.Execute(w.Context(), pawl.Request{
 			Under: pawl.Key("order-17"), Caller: ana, Intent: credit{"A-1187", "300.00"},
 		})
-		w.fails("another intent, while the first is in flight", err, pawl.ErrKeyReused)
+		w.wantErr("another intent, while the first is in flight", err, pawl.ErrKeyReused)
 		click.Wait()
-		if first.ID != second.ID || first.Status != pawl.StatusSucceeded || w.bank.called() != 1 {
+		if first.ID != second.ID || first.Status != pawl.StatusSucceeded || w.bank.callCount() != 1 {
 			w.Errorf("the clicks got %+v and %+v with %d calls, want one operation and call",
-				first, second, w.bank.called())
+				first, second, w.bank.callCount())
 		}
 	})
 }
@@ -133,7 +133,7 @@ func TestCase_CA24_CF17_AnotherStoreUnderARunningProcess(t *testing.T) {
 		stored := w.issue(p, "ticket-42")
 		foreign := w.sign(func(g *driver.SignedGrant) { g.Realm = "sales" })
 		_, err := p.Execute(w.Context(), pawl.Request{Under: foreign, Caller: ana})
-		w.fails("a grant for another realm", err, pawl.ErrRefused)
+		w.wantErr("a grant for another realm", err, pawl.ErrRefused)
 
 		other := w.newStore("support")
 		p.link.Store, w.store = other, other
@@ -146,8 +146,8 @@ func TestCase_CA24_CF17_AnotherStoreUnderARunningProcess(t *testing.T) {
 				w.Errorf("%s: Execute returned nil", what)
 			}
 		}
-		if len(w.operations()) > 0 || w.bank.called() > 0 {
-			w.Errorf("%d operations and %d calls, want none [A1]", len(w.operations()), w.bank.called())
+		if len(w.operations()) > 0 || w.bank.callCount() > 0 {
+			w.Errorf("%d operations and %d calls, want none [A1]", len(w.operations()), w.bank.callCount())
 		}
 	})
 }
@@ -165,7 +165,7 @@ func TestNewRefusesAStoreWithAnotherSecret(t *testing.T) { // [A2]
 		_, err := w.start().Execute(w.Context(), under("order-17"))
 		w.ok(err)
 		_, err = pawl.New(w.Context(), otherSecret{w.store}, nil)
-		w.fails("New", err, pawl.ErrMisconfigured)
+		w.wantErr("New", err, pawl.ErrMisconfigured)
 	})
 }
 
@@ -173,10 +173,10 @@ func TestCase_CA25_CA26_CF1_OneApprovalIsOneGrant(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		a := pawl.Approval{ID: "ticket-42", By: "bob", For: ana, Intent: c250}
-		p.link.disturb(on("Issue", fault{lose: true}))
+		p.link.setFaults(on("Issue", fault{lose: true}))
 		_, err := p.Issue(w.Context(), a)
-		w.fails("the lost response", err, pawl.ErrUnavailable)
-		p.link.disturb(nil)
+		w.wantErr("the lost response", err, pawl.ErrUnavailable)
+		p.link.setFaults(nil)
 		var grants [2]pawl.Grant
 		var clicks sync.WaitGroup
 		for i := range grants {
@@ -200,12 +200,12 @@ func TestCase_CA25_CA26_CF1_OneApprovalIsOneGrant(t *testing.T) {
 		}
 		_, err = p.Execute(w.Context(), pawl.Request{Under: other, Caller: elsewhere.For})
 		w.ok(err)
-		if w.bank.called() != 2 {
-			w.Errorf("%d calls, want one in each tenant", w.bank.called())
+		if w.bank.callCount() != 2 {
+			w.Errorf("%d calls, want one in each tenant", w.bank.callCount())
 		}
 		a.Intent = credit{"A-1187", "999.00"}
 		_, err = p.Issue(w.Context(), a)
-		w.fails("the same ID for another intent", err, pawl.ErrKeyReused)
+		w.wantErr("the same ID for another intent", err, pawl.ErrKeyReused)
 	})
 }
 
@@ -251,8 +251,8 @@ func TestCase_CA27_CB15_WhatIsOutsideLooksAsIfItDidntExist(t *testing.T) { // [S
 			}
 		}
 		_, err = refunds.Issue(w.Context(), pawl.Approval{ID: "ticket-44", By: "eve", For: ana, Intent: c250})
-		w.fails("Issue beyond the limits", err, pawl.ErrRefused)
-		w.ends(p, ofAna("ticket-42"), pawl.StatusSucceeded, 1)
+		w.wantErr("Issue beyond the limits", err, pawl.ErrRefused)
+		w.wantOutcome(p, ofAna("ticket-42"), pawl.StatusSucceeded, 1)
 		if len(w.operations()) != 1 {
 			w.Errorf("%d operations, want 1", len(w.operations()))
 		}
@@ -263,7 +263,7 @@ func TestCase_CC1_RevokeOrExecuteWins(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.start()
 		rng := rand.New(rand.NewPCG(1, 1))
-		p.link.disturb(func(string) fault { return fault{before: time.Duration(rng.IntN(5)) * time.Millisecond} })
+		p.link.setFaults(func(string) fault { return fault{before: time.Duration(rng.IntN(5)) * time.Millisecond} })
 		revoked := 0
 		for i := range 100 {
 			r := w.issue(p, fmt.Sprint("ticket-", i))
@@ -279,8 +279,8 @@ func TestCase_CC1_RevokeOrExecuteWins(t *testing.T) {
 				revoked++
 			}
 		}
-		if revoked == 0 || revoked == 100 || w.bank.called() != 100-revoked {
-			w.Errorf("%d revocations and %d calls", revoked, w.bank.called())
+		if revoked == 0 || revoked == 100 || w.bank.callCount() != 100-revoked {
+			w.Errorf("%d revocations and %d calls", revoked, w.bank.callCount())
 		}
 	})
 }
@@ -290,27 +290,27 @@ func TestCase_CC2_CC3_OnlyUnusedAuthenticGrantsCanBeRevoked(t *testing.T) {
 		var p *process
 		var r pawl.Request
 		by := pawl.Revocation{By: "bob", Reason: "wrong customer"}
-		p = w.start(w.teller(func(t *teller) {
+		p = w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
-				w.fails("a revocation during the call", p.Revoke(ctx, r.Under, by), pawl.ErrRefused)
+				w.wantErr("a revocation during the call", p.Revoke(ctx, r.Under, by), pawl.ErrRefused)
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 			}
 		}))
 		r = w.issue(p, "ticket-42")
 		_, err := p.Execute(w.Context(), r)
 		w.ok(err)
-		w.fails("a grant that doesn't exist",
+		w.wantErr("a grant that doesn't exist",
 			p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: "ticket-99"}, by), pawl.ErrNotFound)
 		token := w.sign(nil)
-		w.fails("a forged token", p.Revoke(w.Context(), "forged "+token, by), pawl.ErrRefused)
-		w.fails("a key", p.Revoke(w.Context(), pawl.Key("order-17"), by), pawl.ErrInvalid)
+		w.wantErr("a forged token", p.Revoke(w.Context(), "forged "+token, by), pawl.ErrRefused)
+		w.wantErr("a key", p.Revoke(w.Context(), pawl.Key("order-17"), by), pawl.ErrInvalid)
 		if len(w.operations()) != 1 {
 			w.Errorf("%d operations, want 1 [R2]", len(w.operations()))
 		}
 		w.ok(p.Revoke(w.Context(), token, by))
 		w.ok(p.Revoke(w.Context(), token, by))
 		_, err = p.Execute(w.Context(), pawl.Request{Under: token, Caller: ana})
-		w.fails("a revoked token", err, pawl.ErrRefused)
+		w.wantErr("a revoked token", err, pawl.ErrRefused)
 	})
 }
 
@@ -322,26 +322,26 @@ func TestCase_CF12_OnlyARevocationMakesExpiryFinal(t *testing.T) {
 		})
 		w.ok(err)
 		r := pawl.Request{Under: grant, Caller: ana}
-		p.link.disturb(on("Admit", fault{before: 62 * time.Second})) // still within the leeway of 5 s
+		p.link.setFaults(on("Admit", fault{before: 62 * time.Second})) // still within the leeway of 5 s
 		_, err = p.Execute(w.Context(), r)
-		w.fails("the delayed request", err, pawl.ErrNotConfirmed)
+		w.wantErr("the delayed request", err, pawl.ErrNotConfirmed)
 		_, err = other.Status(w.Context(), r)
-		w.fails("its status", err, pawl.ErrNotFound)
+		w.wantErr("its status", err, pawl.ErrNotFound)
 		time.Sleep(2 * time.Minute)
 		_, err = other.Execute(w.Context(), r)
 		w.ok(err)
-		w.fails("a revocation", other.Revoke(w.Context(), grant, pawl.Revocation{By: "bob"}), pawl.ErrRefused)
-		w.ends(other, r, pawl.StatusSucceeded, 1)
+		w.wantErr("a revocation", other.Revoke(w.Context(), grant, pawl.Revocation{By: "bob"}), pawl.ErrRefused)
+		w.wantOutcome(other, r, pawl.StatusSucceeded, 1)
 
 		_, err = p.Execute(w.Context(), under("order-17"))
-		w.fails("another delayed request", err, pawl.ErrNotConfirmed)
+		w.wantErr("another delayed request", err, pawl.ErrNotConfirmed)
 		token := w.sign(nil)
 		_, err = p.Execute(w.Context(), pawl.Request{Under: token, Caller: ana})
-		w.fails("a third one", err, pawl.ErrNotConfirmed)
+		w.wantErr("a third one", err, pawl.ErrNotConfirmed)
 		w.ok(other.Revoke(w.Context(), token, pawl.Revocation{By: "bob"}))
 		time.Sleep(2 * time.Minute)
-		if w.bank.called() != 2 {
-			w.Errorf("%d calls, want 2: the revoked grant must not be used", w.bank.called())
+		if w.bank.callCount() != 2 {
+			w.Errorf("%d calls, want 2: the revoked grant must not be used", w.bank.callCount())
 		}
 	})
 }
@@ -363,7 +363,7 @@ func TestReissueRejectsRevokedAndExpiredGrants(t *testing.T) {
 			w.ok(issue(id))
 			w.ok(p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: id}, pawl.Revocation{By: "bob"}))
 			err := issue(id)
-			w.fails("after a revocation", err, pawl.ErrRefused)
+			w.wantErr("after a revocation", err, pawl.ErrRefused)
 			if !strings.Contains(fmt.Sprint(err), next) {
 				w.Errorf("%q doesn't suggest %s", err, next)
 			}
@@ -372,14 +372,14 @@ func TestReissueRejectsRevokedAndExpiredGrants(t *testing.T) {
 		w.ok(admin.InvalidateGrants(w.Context(), w.store))
 		r := pawl.Request{Under: pawl.Grant{ID: "ended"}, Caller: ana}
 		_, err := p.Execute(w.Context(), r)
-		w.fails("an invalidated grant", err, pawl.ErrRefused)
+		w.wantErr("an invalidated grant", err, pawl.ErrRefused)
 		w.ok(issue("ended")) // it is renewed
 		w.ok(issue("unused"))
 		_, err = p.Execute(w.Context(), r)
 		w.ok(err)
 		time.Sleep(2 * time.Minute)
 		w.ok(issue("ended")) // it was used, so nothing changes
-		w.fails("after it expired unused", issue("unused"), pawl.ErrRefused)
+		w.wantErr("after it expired unused", issue("unused"), pawl.ErrRefused)
 		w.ok(p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: "unused"}, pawl.Revocation{By: "bob"}))
 	})
 }
@@ -393,7 +393,7 @@ func TestSignedGrantRejectionsStateTheCause(t *testing.T) {
 			"at most 30 days are allowed": func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(31 * 24 * time.Hour) },
 		} {
 			_, err := p.Execute(w.Context(), pawl.Request{Under: w.sign(change), Caller: ana})
-			w.fails(want, err, pawl.ErrRefused)
+			w.wantErr(want, err, pawl.ErrRefused)
 			if !strings.Contains(fmt.Sprint(err), want) {
 				w.Errorf("%q doesn't say %q", err, want)
 			}
@@ -407,12 +407,12 @@ func TestRetryOfRejectedRequestSkipsTheInsert(t *testing.T) {
 		p := w.start()
 		r := pawl.Request{Under: pawl.Grant{ID: "ticket-1"}, Caller: ana, Intent: c250}
 		_, first := p.Execute(w.Context(), r)
-		w.fails("without a grant", first, pawl.ErrRefused)
-		p.link.disturb(on("Admit", fault{fail: true}))
+		w.wantErr("without a grant", first, pawl.ErrRefused)
+		p.link.setFaults(on("Admit", fault{fail: true}))
 		if _, again := p.Execute(w.Context(), r); again == nil || again.Error() != first.Error() {
 			w.Errorf("the second error is %v, want %v", again, first)
 		}
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		w.issue(w.start(), "ticket-1")
 		_, err := p.Execute(w.Context(), r)
 		w.ok(err)

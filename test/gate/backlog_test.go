@@ -220,7 +220,7 @@ func TestUnsentRequestFailsBehindManyStuckOperations(t *testing.T) { // [B4]
 	}
 	unsent := admit(1100, false)
 	b.clock.Advance(time.Hour)
-	core.Unseal(b.gate).AwaitClients()
+	core.Unwrap(b.gate).AwaitClients()
 	must.Succeed(b.t, b.gate.Recover(t.Context()))
 	if k, err := b.Find(t.Context(), unsent); err != nil || k.Operation.Status != driver.Failed {
 		t.Errorf("the operation is %+v; error = %v", k.Operation, err)

@@ -35,7 +35,7 @@ func click(w *world, p *process) error {
 
 func TestCase_CA3_CF2_CF3_CF16_ManyClicksAreOneCredit(t *testing.T) {
 	scenario(t, func(w *world) {
-		slow := w.teller(func(t *teller) {
+		slow := w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(time.Second) // the row came first, so the other clicks find it
 				w.row(c.OperationID)
@@ -48,15 +48,15 @@ func TestCase_CA3_CF2_CF3_CF16_ManyClicksAreOneCredit(t *testing.T) {
 			clicks.Go(func() { w.ok(click(w, processes[i%2])) })
 		}
 		clicks.Wait()
-		if w.bank.called() != 1 || len(w.operations()) != 1 {
-			w.Errorf("%d calls and %d operations, want one", w.bank.called(), len(w.operations()))
+		if w.bank.callCount() != 1 || len(w.operations()) != 1 {
+			w.Errorf("%d calls and %d operations, want one", w.bank.callCount(), len(w.operations()))
 		}
 	})
 }
 
 func TestCase_CF4_ARefusedConnectionIsTriedAgainSoon(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				if c.Attempt < 3 {
 					return pawl.NotSent("connection refused"), nil
@@ -66,8 +66,8 @@ func TestCase_CF4_ARefusedConnectionIsTriedAgainSoon(t *testing.T) {
 		}))
 		start := time.Now()
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantErr("Execute", err, pawl.ErrPending)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 		if passed := time.Since(start); passed > 30*time.Second { // in the bubble's time
 			w.Errorf("it took %v", passed)
 		}
@@ -126,14 +126,14 @@ func TestCase_CD18_ADroppedConnection(t *testing.T) {
 func TestCase_CF6_AKindThatNoProcessHandles(t *testing.T) { // [E6]
 	scenario(t, func(w *world) {
 		p := w.start()
-		p.link.disturb(func(call string) fault { return fault{lose: true, fail: call != "Admit"} })
+		p.link.setFaults(func(call string) fault { return fault{lose: true, fail: call != "Admit"} })
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrNotConfirmed)
+		w.wantErr("Execute", err, pawl.ErrNotConfirmed)
 		w.ok(p.Close())
 		p = w.start(pawl.Handle[pawl.Intent](refunds{w.bank}))
 		time.Sleep(10 * time.Minute)
 		op, err := p.Status(w.Context(), under("order-17"))
-		w.fails("Status", err, pawl.ErrPending)
+		w.wantErr("Status", err, pawl.ErrPending)
 		stalled := func(e pawl.Event) bool { return e.Type == pawl.EventStalled && e.Operation == op.ID }
 		facts, err := admin.Check(w.Context(), w.store)
 		w.ok(err)
@@ -144,7 +144,7 @@ func TestCase_CF6_AKindThatNoProcessHandles(t *testing.T) { // [E6]
 			By: "bob", Reason: "the bank has no such credit", MayStillRun: true,
 		})
 		w.ok(err)
-		w.ends(p, under("order-17"), pawl.StatusFailed, 0)
+		w.wantOutcome(p, under("order-17"), pawl.StatusFailed, 0)
 	})
 }
 
@@ -152,7 +152,7 @@ func TestCase_CA23_CF9_ABackupIsRestored(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
 		lookups := 0
-		handler := w.teller(func(t *teller) {
+		handler := w.newHandler(func(t *bankHandler) {
 			t.find = func(_ context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
 				lookups++
 				theirs, _ := w.bank.find(c.OperationID)
@@ -161,13 +161,13 @@ func TestCase_CA23_CF9_ABackupIsRestored(t *testing.T) {
 		})
 		p := w.start(handler)
 		// The backup is made between the admission and the call.
-		p.link.disturb(on("Admit", fault{after: 200 * time.Millisecond}))
+		p.link.setFaults(on("Admit", fault{after: 200 * time.Millisecond}))
 		var request sync.WaitGroup
 		request.Go(func() { _, _ = p.Execute(w.Context(), under("order-17")) })
 		time.Sleep(100 * time.Millisecond)
 		backup := w.operations()
 		request.Wait()
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		var used []pawl.Request
 		for i := range 10 {
 			r := w.issue(p, fmt.Sprint("ticket-", i))
@@ -178,26 +178,26 @@ func TestCase_CA23_CF9_ABackupIsRestored(t *testing.T) {
 			w.ok(err)
 			used = append(used, r)
 		}
-		calls := w.bank.called()
+		calls := w.bank.callCount()
 		w.restore(backup)
 		w.ok(admin.InvalidateGrants(w.Context(), w.store))
 		p = w.start(handler)
 		for _, r := range used {
 			_, err := p.Execute(w.Context(), r)
-			w.fails("a grant from before the restore", err, pawl.ErrRefused)
+			w.wantErr("a grant from before the restore", err, pawl.ErrRefused)
 		}
 		time.Sleep(time.Minute)
 		w.ok(p.Recover(w.Context()))
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
-		if w.bank.called() != calls || lookups != 1 {
-			w.Errorf("%d calls before the restore, %d after it, and %d lookups", calls, w.bank.called(), lookups)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
+		if w.bank.callCount() != calls || lookups != 1 {
+			w.Errorf("%d calls before the restore, %d after it, and %d lookups", calls, w.bank.callCount(), lookups)
 		}
 	})
 }
 
 func TestCase_CF10_AProviderThatForgetsRefusals(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.keepKeys()
 			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				if c.Attempt > 1 {
@@ -209,9 +209,9 @@ func TestCase_CF10_AProviderThatForgetsRefusals(t *testing.T) {
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
+		w.wantErr("Execute", err, pawl.ErrPending)
 		// The operation must never be marked as failed, because the first call's credit still arrives.
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 		if op, _ := p.Status(w.Context(), under("order-17")); op.DuplicateSuspected {
 			w.Error("the operation is marked")
 		}
@@ -222,14 +222,14 @@ func TestCase_CF10_AProviderThatForgetsRefusals(t *testing.T) {
 // that only this process knows is still saved [E7].
 func TestCloseSavesOutcomeDespiteBrokenConnections(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(5 * time.Second)
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 			}
 		}))
 		broken := 3
-		p.link.disturb(func(call string) fault {
+		p.link.setFaults(func(call string) fault {
 			if (call == "Report" || call == "Change") && broken > 0 {
 				broken--
 				return fault{fail: true}
@@ -242,6 +242,6 @@ func TestCloseSavesOutcomeDespiteBrokenConnections(t *testing.T) {
 		w.ok(p.Close())
 		request.Wait()
 		w.config.Passive = true // without recovery
-		w.ends(w.start(), under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(w.start(), under("order-17"), pawl.StatusSucceeded, 1)
 	})
 }

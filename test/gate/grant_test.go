@@ -11,7 +11,7 @@ import (
 
 func TestIssueNeverReturnsAGrantThatWasNotApprovedAsGiven(t *testing.T) { // [A9, A4]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(nil))
+		p := w.start(w.newHandler(nil))
 		issue := func(id string, change func(*pawl.Approval)) error {
 			approval := pawl.Approval{ID: id, By: "bob", For: ana, Intent: c250}
 			change(&approval)
@@ -21,27 +21,27 @@ func TestIssueNeverReturnsAGrantThatWasNotApprovedAsGiven(t *testing.T) { // [A9
 		forEve := func(a *pawl.Approval) { a.For.Principal = "eve" }
 
 		request := w.issue(p, "ticket-1")
-		w.fails("an unused grant's ID for another caller", issue("ticket-1", forEve), pawl.ErrKeyReused)
+		w.wantErr("an unused grant's ID for another caller", issue("ticket-1", forEve), pawl.ErrKeyReused)
 		_, err := p.Execute(w.Context(), request)
 		w.ok(err)
-		w.fails("a used grant's ID for another caller", issue("ticket-1", forEve), pawl.ErrKeyReused)
+		w.wantErr("a used grant's ID for another caller", issue("ticket-1", forEve), pawl.ErrKeyReused)
 
 		for _, lifetime := range []time.Duration{-time.Second, w.store.Identity().Timings.MaxGrantLifetime + 1} {
 			err := issue("ticket-2", func(a *pawl.Approval) { a.Lifetime = lifetime })
-			w.fails("the lifetime "+lifetime.String(), err, pawl.ErrInvalid)
+			w.wantErr("the lifetime "+lifetime.String(), err, pawl.ErrInvalid)
 		}
 	})
 }
 
 func TestIssueDoesNotReturnTheGrantOfAFailedAction(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				return pawl.Failed("account closed"), nil
 			}
 		}))
 		_, err := p.Execute(w.Context(), w.issue(p, "ticket-1"))
-		w.fails("the action", err, pawl.ErrFailed)
+		w.wantErr("the action", err, pawl.ErrFailed)
 		_, err = p.Issue(w.Context(), pawl.Approval{ID: "ticket-1", By: "bob", For: ana, Intent: c250})
 		if err == nil {
 			w.Error("Issue returned a grant that can never run")
@@ -51,7 +51,7 @@ func TestIssueDoesNotReturnTheGrantOfAFailedAction(t *testing.T) {
 
 func TestMalformedSignedGrantRunsNothing(t *testing.T) { // [A4, A5]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(nil))
+		p := w.start(w.newHandler(nil))
 		for name, change := range map[string]func(*driver.SignedGrant){
 			"no ID":            func(g *driver.SignedGrant) { g.ID = "" },
 			"no issuer":        func(g *driver.SignedGrant) { g.Issuer = "" },
@@ -60,9 +60,9 @@ func TestMalformedSignedGrantRunsNothing(t *testing.T) { // [A4, A5]
 			"a repeated field": func(g *driver.SignedGrant) { g.Intent.Details = `{"amount":"1.00","amount":"250.00"}` },
 		} {
 			_, err := p.Execute(w.Context(), pawl.Request{Under: w.sign(change), Caller: ana})
-			w.fails("a grant with "+name, err, pawl.ErrInvalid)
+			w.wantErr("a grant with "+name, err, pawl.ErrInvalid)
 		}
-		if calls := w.bank.called(); calls != 0 {
+		if calls := w.bank.callCount(); calls != 0 {
 			w.Errorf("the provider got %d calls", calls)
 		}
 	})
@@ -72,7 +72,7 @@ func TestMalformedSignedGrantRunsNothing(t *testing.T) { // [A4, A5]
 func TestRevokeRejectsTheGrantOfAnotherRealm(t *testing.T) {
 	scenario(t, func(w *world) {
 		token := w.sign(func(g *driver.SignedGrant) { g.Realm = "billing" })
-		err := w.start(w.teller(nil)).Revoke(w.Context(), token, pawl.Revocation{By: "bob", Reason: "a mistake"})
-		w.fails("the revocation", err, pawl.ErrRefused)
+		err := w.start(w.newHandler(nil)).Revoke(w.Context(), token, pawl.Revocation{By: "bob", Reason: "a mistake"})
+		w.wantErr("the revocation", err, pawl.ErrRefused)
 	})
 }

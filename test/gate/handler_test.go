@@ -14,7 +14,7 @@ import (
 
 // withPrecheck is a handler whose Precheck returns the error that the test sets.
 type withPrecheck struct {
-	teller
+	bankHandler
 	refuse *error
 }
 
@@ -23,16 +23,16 @@ func (c withPrecheck) Precheck(context.Context, pawl.Call[credit]) error { retur
 func TestPrecheckRejectsWithoutUsingTheGrant(t *testing.T) {
 	scenario(t, func(w *world) {
 		var refuse error
-		p := w.start(pawl.Handle[credit](withPrecheck{teller{bank: w.bank}, &refuse}))
+		p := w.start(pawl.Handle[credit](withPrecheck{bankHandler{bank: w.bank}, &refuse}))
 		r := w.issue(p, "ticket-42")
 		refuse = errors.New("the account is closed")
 		_, err := p.Execute(w.Context(), r)
-		w.fails("a refused request", err, pawl.ErrRefused)
-		p.link.disturb(func(call string) fault { return fault{fail: call == "Find"} })
+		w.wantErr("a refused request", err, pawl.ErrRefused)
+		p.link.setFaults(func(call string) fault { return fault{fail: call == "Find"} })
 		r.Intent = c250
 		_, err = p.Execute(w.Context(), r)
-		w.fails("if nothing can be read", err, pawl.ErrNotConfirmed)
-		p.link.disturb(nil)
+		w.wantErr("if nothing can be read", err, pawl.ErrNotConfirmed)
+		p.link.setFaults(nil)
 		refuse = nil
 		first, err := p.Execute(w.Context(), r)
 		w.ok(err)
@@ -54,7 +54,7 @@ func TestAHandlersTypeMustHoldTheWholeIntent(t *testing.T) {
 			intent, err := pawl.NewIntent("credit.create", []byte(details))
 			w.ok(err)
 			_, err = p.Execute(w.Context(), pawl.Request{Under: pawl.Key("order-17"), Caller: ana, Intent: intent})
-			w.fails(details, err, pawl.ErrInvalid)
+			w.wantErr(details, err, pawl.ErrInvalid)
 		}
 		// Another program admitted this one.
 		yen, err := pawl.NewIntent("credit.create", []byte(`{"account":"A-1","amount":"1","currency":"JPY"}`))
@@ -62,8 +62,8 @@ func TestAHandlersTypeMustHoldTheWholeIntent(t *testing.T) {
 		r := pawl.Request{Under: pawl.Key("order-18"), Caller: ana, Intent: yen}
 		_, err = pawl.ExecuteFunc(w.Context(), p.Gate, r,
 			func(context.Context, pawl.Call[pawl.Intent]) (pawl.Outcome, error) { return pawl.NotSent(""), nil })
-		w.fails("ExecuteFunc", err, pawl.ErrPending)
-		w.ends(p, r, pawl.StatusFailed, 0)
+		w.wantErr("ExecuteFunc", err, pawl.ErrPending)
+		w.wantOutcome(p, r, pawl.StatusFailed, 0)
 	})
 }
 
@@ -73,19 +73,19 @@ func TestExecuteFuncCallsAgainIfNothingWasSent(t *testing.T) {
 		out := pawl.NotSent("connection refused")
 		perform := func(_ context.Context, c pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
 			id := c.OperationID
-			if w.bank.called() == 0 && time.Since(w.row(id).CreatedAt) < time.Second {
+			if w.bank.callCount() == 0 && time.Since(w.row(id).CreatedAt) < time.Second {
 				return out, nil
 			}
 			return pawl.Succeeded(w.bank.create(id, c250)), nil
 		}
 		_, err := pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), perform)
-		w.fails("the first request", err, pawl.ErrPending)
+		w.wantErr("the first request", err, pawl.ErrPending)
 		time.Sleep(5 * time.Second)
 		for range 2 {
 			_, err = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), perform)
 			w.ok(err)
 		}
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 
 		calls := 0
 		for range 2 {
@@ -94,7 +94,7 @@ func TestExecuteFuncCallsAgainIfNothingWasSent(t *testing.T) {
 					calls++
 					return pawl.Outcome{}, errors.New("no answer")
 				})
-			w.fails("no answer", err, pawl.ErrPending)
+			w.wantErr("no answer", err, pawl.ErrPending)
 			if op.Status != pawl.StatusUnknown || calls != 1 {
 				w.Errorf("the operation is %s after %d calls, want unknown after 1", op.Status, calls)
 			}
@@ -145,6 +145,6 @@ func TestExecuteTxCommitsOnceOrRollsBack(t *testing.T) {
 		}
 		_, err = pawl.ExecuteTx(w.Context(), g, r,
 			func(context.Context, int, pawl.Call[pawl.Intent]) (any, error) { return nil, nil })
-		w.fails("another type of transaction", err, pawl.ErrInvalid)
+		w.wantErr("another type of transaction", err, pawl.ErrInvalid)
 	})
 }

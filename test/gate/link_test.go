@@ -28,8 +28,8 @@ type fault struct {
 	reject        error         // the store writes nothing, and returns this error
 }
 
-// disturb makes f choose the fault for each call. Nil disables faults.
-func (l *link) disturb(f func(call string) fault) {
+// setFaults makes f choose the fault for each call. Nil disables faults.
+func (l *link) setFaults(f func(call string) fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = f

@@ -38,14 +38,14 @@ func TestRetriedNotSentReportDoesNotMisleadOperator(t *testing.T) { // [G3]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.config.Passive = true
-		a := w.start(pawl.Handle[credit](blind{teller{
+		a := w.start(pawl.Handle[credit](noFindHandler{bankHandler{
 			bank: w.bank,
 			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				return pawl.NotSent("no connection"), nil
 			},
 		}}))
 		w.config.Passive = false
-		b := w.start(pawl.Handle[credit](blind{teller{
+		b := w.start(pawl.Handle[credit](noFindHandler{bankHandler{
 			bank: w.bank,
 			perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.bank.create(c.OperationID, c.Intent)
@@ -54,7 +54,7 @@ func TestRetriedNotSentReportDoesNotMisleadOperator(t *testing.T) { // [G3]
 		}}))
 		var changes atomic.Int32
 		until := time.Now().Add(20 * time.Second)
-		a.link.disturb(func(call string) fault {
+		a.link.setFaults(func(call string) fault {
 			if call != "Change" {
 				return fault{}
 			}
@@ -76,16 +76,16 @@ func TestRetriedNotSentReportDoesNotMisleadOperator(t *testing.T) { // [G3]
 func TestFunctionRunsAfterAFailedTakeover(t *testing.T) { // [G3]
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		p := w.startBlind()
+		p := w.startNoFind()
 		var changes atomic.Int32
-		p.link.disturb(func(call string) fault {
+		p.link.setFaults(func(call string) fault {
 			if call == "Admit" {
 				return fault{after: 40 * time.Second} // longer than the lease
 			}
 			return fault{fail: call == "Change" && changes.Add(1) == 3} // confirm, not sent, takeover
 		})
-		_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), teller{bank: w.bank}.Perform)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), bankHandler{bank: w.bank}.Perform)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 	})
 }
 
@@ -95,14 +95,14 @@ func TestRequestRetakesOnlyWhatWasNotCalled(t *testing.T) {
 		w.store = w.storeWith(timings.Timings{})
 		w.config.Passive = true
 		a := w.start() // has Find
-		b := w.start(w.teller(func(t *teller) {
+		b := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.bank.create(c.OperationID, c.Intent)
 				return pawl.Outcome{}, errors.New("no response")
 			}
 		}))
 		var changes atomic.Int32
-		a.link.disturb(func(call string) fault {
+		a.link.setFaults(func(call string) fault {
 			if call == "Admit" {
 				return fault{after: 40 * time.Second}
 			}
@@ -136,17 +136,17 @@ func TestSlowStore_MiddlewareAfterNotSent(t *testing.T) { // [G1]
 			middleware(created).ServeHTTP(response, request)
 			return response.Code
 		}
-		p.link.disturb(func(call string) fault { return fault{lose: call == "Admit", after: time.Millisecond} })
+		p.link.setFaults(func(call string) fault { return fault{lose: call == "Admit", after: time.Millisecond} })
 		codes := []int{send()}
 		time.Sleep(time.Second)
-		p.link.disturb(slowCommits(7 * time.Second))
+		p.link.setFaults(slowCommits(7 * time.Second))
 		for range 4 {
 			time.Sleep(40 * time.Second)
 			codes = append(codes, send())
 		}
 		time.Sleep(time.Minute)
-		if w.bank.called() != 1 {
-			w.Errorf("%d calls after the responses %v", w.bank.called(), codes)
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d calls after the responses %v", w.bank.callCount(), codes)
 		}
 	})
 }
@@ -160,16 +160,16 @@ func TestSuccessOutlastsAStoreThatRejectsReports(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(w *world) {
-				p := w.startBlind()
+				p := w.startNoFind()
 				until := time.Now().Add(10 * time.Second)
-				p.link.disturb(func(call string) fault {
+				p.link.setFaults(func(call string) fault {
 					if (call == "Report" || call == "Change") && time.Now().Before(until) {
 						return fault{reject: rejection}
 					}
 					return fault{}
 				})
 				_, _ = p.Execute(w.Context(), under("order-17"))
-				w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+				w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 			})
 		})
 	}
@@ -180,7 +180,7 @@ func TestSuccessOutlastsAStoreThatRejectsReports(t *testing.T) {
 func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		first := w.start(pawl.Handle[credit](blind{teller{
+		first := w.start(pawl.Handle[credit](noFindHandler{bankHandler{
 			bank: w.bank,
 			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				return pawl.NotSent("no connection"), nil
@@ -189,8 +189,8 @@ func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
 		op, _ := first.Execute(w.Context(), under("order-17"))
 		time.Sleep(10 * time.Second) // until recovery is due
 
-		second := w.start(pawl.Handle[credit](blind{teller{bank: w.bank}}))
-		second.link.disturb(func(call string) fault {
+		second := w.start(pawl.Handle[credit](noFindHandler{bankHandler{bank: w.bank}}))
+		second.link.setFaults(func(call string) fault {
 			return fault{lose: call == "Change" && w.row(op.ID).Takeovers > 0}
 		})
 		var recovery sync.WaitGroup
@@ -203,7 +203,8 @@ func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
 		recovery.Wait()
 
 		w.config.Passive = false
-		w.ends(w.start(pawl.Handle[credit](blind{teller{bank: w.bank}})), under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(w.start(pawl.Handle[credit](noFindHandler{bankHandler{bank: w.bank}})), under("order-17"),
+			pawl.StatusSucceeded, 1)
 	})
 }
 
@@ -211,13 +212,13 @@ func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
 func TestSecondCallThatWasNotSentLeavesTheOutcomeUnknown(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		crashed := w.start(pawl.Handle[credit](teller{bank: w.bank}))
-		crashed.link.disturb(func(call string) fault { return fault{fail: call != "Admit"} })
+		crashed := w.start(pawl.Handle[credit](bankHandler{bank: w.bank}))
+		crashed.link.setFaults(func(call string) fault { return fault{fail: call != "Admit"} })
 		op, _ := crashed.Execute(w.Context(), under("order-17"))
 		w.ok(crashed.Close())
 		time.Sleep(time.Minute)
 
-		next := w.start(pawl.Handle[credit](idempotentWithoutLookup{blind{teller{
+		next := w.start(pawl.Handle[credit](idempotentWithoutLookup{noFindHandler{bankHandler{
 			bank: w.bank,
 			perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				return pawl.NotSent("no connection"), nil

@@ -89,10 +89,10 @@ func TestOverloadShedsNewWorkAndFinishesAdmittedWork(t *testing.T) { // [G2]
 		const capacity = 100
 		w.config.OnEvent = nil
 		w.wrap = func(*link) driver.Store { return &throttledStore{Store: w.store} }
-		p := w.startBlind()
+		p := w.startNoFind()
 		var callers sync.WaitGroup
 		burst := w.offer(p, &callers, "burst ", 5*capacity, 30)
-		during := w.bank.called()
+		during := w.bank.callCount()
 		calming := w.offer(p, &callers, "calming ", 70, 15)
 		calm := w.offer(p, &callers, "calm ", 70, 10)
 		callers.Wait()
@@ -108,10 +108,10 @@ func TestOverloadShedsNewWorkAndFinishesAdmittedWork(t *testing.T) { // [G2]
 		}
 		facts, err := admin.Check(w.Context(), w.store)
 		w.ok(err)
-		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.called() != accepted ||
+		if accepted := burst.accepted + calming.accepted + calm.accepted; w.bank.callCount() != accepted ||
 			facts.Unsettled != 0 {
 			w.Errorf("%d requests were accepted, and %d called; %d operations are unsettled",
-				accepted, w.bank.called(), facts.Unsettled)
+				accepted, w.bank.callCount(), facts.Unsettled)
 		}
 		if lines := strings.Count(w.log(), "reason=overloaded"); lines == 0 || lines > 45 {
 			w.Errorf("the log has %d lines about the overload, want one a second", lines)
@@ -122,13 +122,13 @@ func TestOverloadShedsNewWorkAndFinishesAdmittedWork(t *testing.T) { // [G2]
 // No request is rejected in a burst that the store can process within the callers' timeout.
 func TestShortBurstGetsThrough(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.startBlind()
-		p.link.disturb(slowCommits(10 * time.Millisecond))
+		p := w.startNoFind()
+		p.link.setFaults(slowCommits(10 * time.Millisecond))
 		var callers sync.WaitGroup
 		for i := range 2000 {
 			callers.Go(func() {
 				if _, err := p.Execute(w.Context(), under(fmt.Sprint("order-", i))); err != nil {
-					w.wrongf("request %d: %v", i, err)
+					w.addViolationf("request %d: %v", i, err)
 				}
 			})
 		}
@@ -139,9 +139,9 @@ func TestShortBurstGetsThrough(t *testing.T) {
 // Writes that hang on a dead connection don't keep new requests from a store that works.
 func TestDeadConnectionIsNoOverload(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
-		p := w.startBlind()
+		p := w.startNoFind()
 		var admissions atomic.Int32
-		p.link.disturb(func(call string) fault {
+		p.link.setFaults(func(call string) fault {
 			if call == "Admit" && admissions.Add(1) <= 256 {
 				return fault{before: 20 * time.Second}
 			}
@@ -161,11 +161,11 @@ func TestDeadConnectionIsNoOverload(t *testing.T) { // [G2]
 func TestAdmitsAgainAfterAnOutage(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
 		w.config.OnEvent = nil
-		p := w.startBlind()
-		p.link.disturb(func(string) fault { return fault{fail: true} })
+		p := w.startNoFind()
+		p.link.setFaults(func(string) fault { return fault{fail: true} })
 		var callers sync.WaitGroup
 		outage := w.offer(p, &callers, "outage ", 1000, 5)
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		time.Sleep(2 * time.Second)
 		later := w.offer(p, &callers, "later ", 100, 1)
 		callers.Wait()
@@ -179,8 +179,8 @@ func TestAdmitsAgainAfterAnOutage(t *testing.T) { // [G2]
 func TestCloseDoesNotWaitForASearch(t *testing.T) { // [E7]
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		p := w.startBlind()
-		p.link.disturb(func(call string) fault {
+		p := w.startNoFind()
+		p.link.setFaults(func(call string) fault {
 			if call == "Admit" {
 				return fault{fail: true}
 			}
@@ -197,7 +197,7 @@ func TestCloseDoesNotWaitForASearch(t *testing.T) { // [E7]
 }
 
 // hangingPrecheck never answers for the account "stuck".
-type hangingPrecheck struct{ teller }
+type hangingPrecheck struct{ bankHandler }
 
 func (hangingPrecheck) Precheck(ctx context.Context, c pawl.Call[credit]) error {
 	if c.Intent.Account == "stuck" {
@@ -210,7 +210,7 @@ func TestHangingPrechecksDontStarveApprovedActions(t *testing.T) { // [Q9]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
-		p := w.start(pawl.Handle[credit](hangingPrecheck{teller{bank: w.bank}}))
+		p := w.start(pawl.Handle[credit](hangingPrecheck{bankHandler{bank: w.bank}}))
 		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"})
 		w.ok(err)
 		for i := range 70 {
@@ -219,15 +219,15 @@ func TestHangingPrechecksDontStarveApprovedActions(t *testing.T) { // [Q9]
 		time.Sleep(time.Millisecond)
 		w.approve(desk, "ticket-42", c250)
 		time.Sleep(time.Minute)
-		if w.bank.called() != 1 {
-			w.Errorf("%d calls", w.bank.called())
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d calls", w.bank.callCount())
 		}
 	})
 }
 
 // failingPrecheck rejects every action before a given time.
 type failingPrecheck struct {
-	teller
+	bankHandler
 	until time.Time
 }
 
@@ -242,12 +242,12 @@ func TestApprovedActionIsRetriedAfterAFailedStart(t *testing.T) { // [Q9]
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{})
 		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
-		p := w.start(pawl.Handle[credit](failingPrecheck{teller{bank: w.bank}, time.Now().Add(30 * time.Second)}))
+		p := w.start(pawl.Handle[credit](failingPrecheck{bankHandler{bank: w.bank}, time.Now().Add(30 * time.Second)}))
 		desk, err := approvals.New(w.Context(), p.Gate, approvals.Rule{Kind: "credit.create"})
 		w.ok(err)
 		w.approve(desk, "ticket-42", c250)
 		time.Sleep(time.Minute)
-		if calls := w.bank.called(); calls != 1 {
+		if calls := w.bank.callCount(); calls != 1 {
 			w.Errorf("got %d provider calls, want 1", calls)
 		}
 	})
@@ -257,11 +257,11 @@ func TestApprovedActionIsRetriedAfterAFailedStart(t *testing.T) { // [Q9]
 func TestAdmitsAgainAfterFailedWrites(t *testing.T) { // [G2]
 	scenario(t, func(w *world) {
 		w.config.OnEvent = nil
-		p := w.startBlind()
-		p.link.disturb(on("Admit", fault{fail: true}))
+		p := w.startNoFind()
+		p.link.setFaults(on("Admit", fault{fail: true}))
 		var callers sync.WaitGroup
 		w.offer(p, &callers, "full ", 1000, 6)
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		later := w.offer(p, &callers, "later ", 100, 1)
 		callers.Wait()
 		if later.refused > 0 {

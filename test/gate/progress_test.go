@@ -33,10 +33,10 @@ func slowCommits(d time.Duration) func(string) fault {
 	}
 }
 
-// startBlind starts a process whose handler supports neither lookups nor idempotent retries, so that every unknown
+// startNoFind starts a process whose handler supports neither lookups nor idempotent retries, so that every unknown
 // outcome is escalated.
-func (w *world) startBlind() *process {
-	return w.start(pawl.Handle[credit](blind{teller{bank: w.bank}}))
+func (w *world) startNoFind() *process {
+	return w.start(pawl.Handle[credit](noFindHandler{bankHandler{bank: w.bank}}))
 }
 
 // entryPoints returns the ways in which a gate performs an action. Each returns when its caller would stop waiting.
@@ -44,7 +44,7 @@ func entryPoints() map[string]func(*world, *process) {
 	return map[string]func(*world, *process){
 		"Execute": func(w *world, p *process) { _, _ = p.Execute(w.Context(), under("order-17")) },
 		"ExecuteFunc": func(w *world, p *process) {
-			_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), teller{bank: w.bank}.Perform)
+			_, _ = pawl.ExecuteFunc(w.Context(), p.Gate, under("order-17"), bankHandler{bank: w.bank}.Perform)
 		},
 	}
 }
@@ -59,8 +59,8 @@ func TestSlowStore_FirstOwnerRunsTheAction(t *testing.T) { // [G1]
 						" first ", first), func(t *testing.T) {
 						scenario(t, func(w *world) {
 							w.store = w.storeWith(timings.Timings{FirstCallWithin: first})
-							p := w.startBlind()
-							p.link.disturb(func(call string) fault {
+							p := w.startNoFind()
+							p.link.setFaults(func(call string) fault {
 								if call == "Find" {
 									return fault{after: reads}
 								}
@@ -68,8 +68,8 @@ func TestSlowStore_FirstOwnerRunsTheAction(t *testing.T) { // [G1]
 							})
 							perform(w, p)
 							time.Sleep(time.Minute)
-							p.link.disturb(nil)
-							op := w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+							p.link.setFaults(nil)
+							op := w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 							if row := w.row(op.ID); row.Takeovers != 0 || row.Standing != 1 {
 								w.Errorf("%d takeovers and %d permissions, want the first owner's one",
 									row.Takeovers, row.Standing)
@@ -85,7 +85,7 @@ func TestSlowStore_FirstOwnerRunsTheAction(t *testing.T) { // [G1]
 func TestSlowStore_Recovery(t *testing.T) { // [G1, O4]
 	scenario(t, func(w *world) {
 		calls := 0
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.keepKeys()
 			t.find = func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error) {
 				time.Sleep(9 * time.Second)
@@ -104,16 +104,16 @@ func TestSlowStore_Recovery(t *testing.T) { // [G1, O4]
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 			}
 		}))
-		p.link.disturb(slowCommits(11 * time.Second))
+		p.link.setFaults(slowCommits(11 * time.Second))
 		_, _ = p.Execute(w.Context(), under("order-17"))
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 	})
 }
 
 func TestSlowStore_Middleware(t *testing.T) { // [G1]
 	scenario(t, func(w *world) {
 		p := w.start()
-		p.link.disturb(slowCommits(3 * time.Second))
+		p.link.setFaults(slowCommits(3 * time.Second))
 		middleware := idempotency.New(p.Gate, func(*http.Request) pawl.Caller { return ana }, nil)
 		request, response := httptest.NewRequest(http.MethodPost, "/credits", nil), httptest.NewRecorder()
 		request.Header.Set("Idempotency-Key", "order-17")
@@ -131,42 +131,42 @@ func TestSlowStore_Middleware(t *testing.T) { // [G1]
 // A delayed owner's confirmation detects changes that were made while the store's response was in flight.
 func TestLateOwnerSeesAConflict(t *testing.T) { // [M8]
 	scenario(t, func(w *world) {
-		late, other := w.startBlind(), w.startBlind()
-		late.link.disturb(on("Admit", fault{after: 5 * time.Second}))
+		late, other := w.startNoFind(), w.startNoFind()
+		late.link.setFaults(on("Admit", fault{after: 5 * time.Second}))
 		_, _ = late.Execute(w.Context(), under("order-17"))
 		op, _ := other.Status(w.Context(), under("order-17"))
 		w.ok(other.Observe(w.Context(), pawl.Observation{
 			OperationID: op.ID, Intent: credit{"B", "1.00"}, Outcome: pawl.Succeeded(""), Source: "webhook",
 		}))
-		w.ends(other, under("order-17"), pawl.StatusConflict, 0)
+		w.wantOutcome(other, under("order-17"), pawl.StatusConflict, 0)
 	})
 }
 
 func TestLostConfirmation_ActionStillRuns(t *testing.T) { // [G3, A6]
 	for name, perform := range entryPoints() {
 		for how, lose := range map[string]func(*world, *process){
-			"lost":                    func(_ *world, p *process) { p.link.disturb(on("Admit", fault{lose: true})) },
+			"lost":                    func(_ *world, p *process) { p.link.setFaults(on("Admit", fault{lose: true})) },
 			"written after the error": func(w *world, p *process) { p.link.late.Store(int64(9 * time.Second)) },
 			"lost at the start of an outage": func(w *world, p *process) {
 				until := time.Now().Add(20 * time.Second)
-				p.link.disturb(func(call string) fault {
+				p.link.setFaults(func(call string) fault {
 					return fault{lose: call == "Admit", fail: call != "Admit" && time.Now().Before(until)}
 				})
 			},
 			"lost at the start of an outage that outlasts the lease": func(w *world, p *process) {
 				until := time.Now().Add(2 * time.Minute)
-				p.link.disturb(func(call string) fault {
+				p.link.setFaults(func(call string) fault {
 					return fault{lose: call == "Admit", fail: call != "Admit" && time.Now().Before(until)}
 				})
 			},
 		} {
 			t.Run(name+" "+how, func(t *testing.T) {
 				scenario(t, func(w *world) {
-					p := w.startBlind()
+					p := w.startNoFind()
 					lose(w, p)
 					perform(w, p)
 					time.Sleep(3 * time.Minute)
-					w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+					w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 				})
 			})
 		}
@@ -203,7 +203,7 @@ func (s sameFences) Find(ctx context.Context, id driver.OperationID) (driver.Kno
 
 // raceIdenticalRequests lets one process call the provider, while another's identical request loses its response.
 func raceIdenticalRequests(w *world) {
-	slow := pawl.Handle[credit](blind{teller{
+	slow := pawl.Handle[credit](noFindHandler{bankHandler{
 		bank: w.bank,
 		perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 			time.Sleep(5 * time.Second)
@@ -211,7 +211,7 @@ func raceIdenticalRequests(w *world) {
 		},
 	}})
 	winner, loser := w.start(slow), w.start(slow)
-	loser.link.disturb(on("Admit", fault{before: time.Millisecond, lose: true}))
+	loser.link.setFaults(on("Admit", fault{before: time.Millisecond, lose: true}))
 	var both sync.WaitGroup
 	both.Go(func() { _, _ = winner.Execute(w.Context(), under("order-17")) })
 	both.Go(func() { _, _ = loser.Execute(w.Context(), under("order-17")) })
@@ -228,7 +228,7 @@ func TestLostConfirmation_AnotherRequestsRowIsNotClaimed(t *testing.T) { // [G3]
 			scenario(t, func(w *world) {
 				w.wrap = wrap
 				raceIdenticalRequests(w)
-				w.ends(w.processes[0], under("order-17"), pawl.StatusSucceeded, 1)
+				w.wantOutcome(w.processes[0], under("order-17"), pawl.StatusSucceeded, 1)
 			})
 		})
 	}
@@ -249,27 +249,27 @@ func TestNotSentReportIsRetriedUntilSaved(t *testing.T) { // [G3]
 			scenario(t, func(w *world) {
 				var p *process
 				var cut atomic.Bool
-				p = w.start(pawl.Handle[credit](blind{teller{
+				p = w.start(pawl.Handle[credit](noFindHandler{bankHandler{
 					bank: w.bank,
 					perform: func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 						if cut.Swap(true) {
 							return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 						}
-						p.link.disturb(func(string) fault { return fault{fail: true} })
+						p.link.setFaults(func(string) fault { return fault{fail: true} })
 						return pawl.NotSent("no connection"), nil
 					},
 				}}))
 				if rival {
-					w.startBlind()
+					w.startNoFind()
 				}
 				op, _ := p.Execute(w.Context(), under("order-17"))
 				time.Sleep(3 * time.Minute)
-				p.link.disturb(nil)
+				p.link.setFaults(nil)
 				if !rival {
-					w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+					w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 					return
 				}
-				w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+				w.wantOutcome(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
 				_, history, err := admin.History(w.Context(), w.store, op.ID)
 				w.ok(err)
 				if last := history[len(history)-1]; last.Outcome != "not sent" {
@@ -302,7 +302,7 @@ func TestHangingProviderDoesNotDelayOtherKinds(t *testing.T) { // [G4, Q9]
 		w.store = w.storeWith(timings.Timings{})
 		w.wrap = func(*link) driver.Store { return w.store } // a link keeps no requests for approval
 		var refusedOnce atomic.Bool
-		p := w.start(pawl.Handle(hangingMailer{}), w.teller(func(t *teller) {
+		p := w.start(pawl.Handle(hangingMailer{}), w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				if !refusedOnce.Swap(true) {
 					return pawl.NotSent("no connection"), nil
@@ -328,8 +328,8 @@ func TestHangingProviderDoesNotDelayOtherKinds(t *testing.T) { // [G4, Q9]
 		time.Sleep(time.Second)
 		w.approve(desk, "ticket-42", c250)
 		time.Sleep(7 * time.Second) // the requester's head start, the first call, a backoff, and recovery
-		if w.bank.called() != 1 {
-			w.Errorf("%d credits beside a provider that hangs, want the approved one", w.bank.called())
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d credits beside a provider that hangs, want the approved one", w.bank.callCount())
 		}
 	})
 }
@@ -337,7 +337,7 @@ func TestHangingProviderDoesNotDelayOtherKinds(t *testing.T) { // [G4, Q9]
 func TestFailureAfterUnknownOutcomeEscalates(t *testing.T) { // [G5]
 	scenario(t, func(w *world) {
 		calls := 0
-		t := teller{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+		t := bankHandler{bank: w.bank, perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 			calls++
 			if calls == 1 {
 				return pawl.Outcome{}, errors.New("no response")
@@ -346,10 +346,10 @@ func TestFailureAfterUnknownOutcomeEscalates(t *testing.T) { // [G5]
 		}}
 		p := w.start(pawl.Handle[credit](idempotentWithoutLookup{t}))
 		_, _ = p.Execute(w.Context(), under("order-17"))
-		op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
-		told := w.hasEvent(func(e pawl.Event) bool { return e.Type == pawl.EventWaiting })
-		if calls != 2 || !told || !strings.Contains(op.Reason, "another call can have succeeded: account closed") {
-			w.Errorf("%d calls, event %v, and the reason %q", calls, told, op.Reason)
+		op := w.wantOutcome(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+		notified := w.hasEvent(func(e pawl.Event) bool { return e.Type == pawl.EventWaiting })
+		if calls != 2 || !notified || !strings.Contains(op.Reason, "another call can have succeeded: account closed") {
+			w.Errorf("%d calls, event %v, and the reason %q", calls, notified, op.Reason)
 		}
 	})
 }
@@ -369,7 +369,7 @@ func TestLookupsContinueAfterTheCallWindow(t *testing.T) { // [G5]
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(w *world) {
 				var answers atomic.Bool
-				p := w.start(w.teller(func(t *teller) {
+				p := w.start(w.newHandler(func(t *bankHandler) {
 					t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 						w.bank.create(c.OperationID, c.Intent)
 						return pawl.Outcome{}, errors.New("no response")
@@ -386,14 +386,14 @@ func TestLookupsContinueAfterTheCallWindow(t *testing.T) { // [G5]
 				if op, _ := p.Status(w.Context(), under("order-17")); op.Status != pawl.StatusUnknown {
 					w.Errorf("within the call window, the operation is %s", op.Status)
 				}
-				w.ends(p, under("order-17"), c.want, 1)
+				w.wantOutcome(p, under("order-17"), c.want, 1)
 				facts, err := admin.Check(w.Context(), w.store)
 				w.ok(err)
 				if (facts.Waiting == 1) != (c.lookup != nil) {
 					w.Errorf("%d operations wait for a person", facts.Waiting)
 				}
 				answers.Store(true)
-				w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+				w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 			})
 		})
 	}

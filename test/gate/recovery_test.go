@@ -17,26 +17,26 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
-// blind is a handler that can't look a call up.
-type blind struct{ pawl.Performer[credit] }
+// noFindHandler is a handler that can't look a call up.
+type noFindHandler struct{ pawl.Performer[credit] }
 
 func TestCase_CD1_CF14_AProcessSleepsAfterTheAdmission(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		scenario(t, func(w *world) {
 			w.config.Passive = true
-			sleeper := w.start(w.teller((*teller).keepKeys))
+			sleeper := w.start(w.newHandler((*bankHandler).keepKeys))
 			if !alone {
 				w.config.Passive = false
-				w.start(w.teller((*teller).keepKeys)) // recovers meanwhile
+				w.start(w.newHandler((*bankHandler).keepKeys)) // recovers meanwhile
 			}
-			sleeper.link.disturb(on("Admit", fault{after: 2 * time.Minute}))
+			sleeper.link.setFaults(on("Admit", fault{after: 2 * time.Minute}))
 			_, err := sleeper.Execute(w.Context(), under("order-17"))
-			w.fails("the sleeper's request", err, pawl.ErrNotConfirmed)
+			w.wantErr("the sleeper's request", err, pawl.ErrNotConfirmed)
 			time.Sleep(3 * time.Minute)
-			op := w.ends(sleeper, under("order-17"), pawl.StatusSucceeded, 1)
+			op := w.wantOutcome(sleeper, under("order-17"), pawl.StatusSucceeded, 1)
 			// The first permit had expired, so the call used a later owner's permit [O5].
-			if row := w.row(op.ID); row.Takeovers != 1 || w.bank.called() != 1 {
-				w.Errorf("alone=%v: %d takeovers and %d calls, want one", alone, row.Takeovers, w.bank.called())
+			if row := w.row(op.ID); row.Takeovers != 1 || w.bank.callCount() != 1 {
+				w.Errorf("alone=%v: %d takeovers and %d calls, want one", alone, row.Takeovers, w.bank.callCount())
 			}
 		})
 	}
@@ -47,7 +47,7 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 	for lookup, again := range map[time.Duration]bool{0: true, 30 * time.Second: true, 42 * time.Second: false} {
 		scenario(t, func(w *world) {
 			called := 0
-			p := w.start(w.teller(func(t *teller) {
+			p := w.start(w.newHandler(func(t *bankHandler) {
 				t.keepKeys()
 				t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 					called++
@@ -64,7 +64,7 @@ func TestCase_CD5_CallsEndBeforeTheLease(t *testing.T) {
 				}
 			}))
 			_, err := p.Execute(w.Context(), under("order-17"))
-			w.fails("Execute", err, pawl.ErrPending)
+			w.wantErr("Execute", err, pawl.ErrPending)
 			time.Sleep(10 * time.Minute) // until the call window has ended
 			synctest.Wait()
 			if (called > 1) != again {
@@ -79,12 +79,12 @@ func TestCase_CF14_ALatePermitIsntUsed(t *testing.T) {
 	scenario(t, func(w *world) {
 		w.store = w.storeWith(timings.Timings{FirstCallWithin: time.Second})
 		p := w.start()
-		p.link.disturb(slowCommits(1500 * time.Millisecond))
+		p.link.setFaults(slowCommits(1500 * time.Millisecond))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		op := w.ends(p, under("order-17"), pawl.StatusFailed, 0) // when the call window ends [E5]
-		if !strings.Contains(op.Reason, "never started") || w.bank.called() != 0 {
-			w.Errorf("%d calls, and the reason %q", w.bank.called(), op.Reason)
+		w.wantErr("Execute", err, pawl.ErrPending)
+		op := w.wantOutcome(p, under("order-17"), pawl.StatusFailed, 0) // when the call window ends [E5]
+		if !strings.Contains(op.Reason, "never started") || w.bank.callCount() != 0 {
+			w.Errorf("%d calls, and the reason %q", w.bank.callCount(), op.Reason)
 		}
 	})
 }
@@ -107,13 +107,13 @@ func TestCase_CD6_AProcessIsKilled(t *testing.T) {
 }
 
 func killed(w *world, admitting bool, way time.Duration, helpful bool) {
-	next := w.teller((*teller).keepKeys)
+	next := w.newHandler((*bankHandler).keepKeys)
 	if !helpful {
 		w.bank.keepsFor = 0
-		next = pawl.Handle[credit](blind{teller{bank: w.bank}})
+		next = pawl.Handle[credit](noFindHandler{bankHandler{bank: w.bank}})
 	}
 	var victim *process
-	victim = w.start(w.teller(func(t *teller) {
+	victim = w.start(w.newHandler(func(t *bankHandler) {
 		t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 			victim.link.killed.Store(true)
 			w.inFlight.Go(func() { time.Sleep(way); w.bank.create(c.OperationID, c.Intent) })
@@ -121,7 +121,7 @@ func killed(w *world, admitting bool, way time.Duration, helpful bool) {
 		}
 	}))
 	if admitting {
-		victim.link.disturb(on("Admit", fault{after: time.Second}))
+		victim.link.setFaults(on("Admit", fault{after: time.Second}))
 		w.inFlight.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
 	}
 	if _, err := victim.Execute(w.Context(), under("order-17")); err == nil {
@@ -129,14 +129,14 @@ func killed(w *world, admitting bool, way time.Duration, helpful bool) {
 	}
 	p := w.start(next)
 	if helpful {
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
 		return
 	}
 	credits := 1
 	if admitting {
 		credits = 0
 	}
-	op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, credits)
+	op := w.wantOutcome(p, under("order-17"), pawl.StatusNeedsReconciliation, credits)
 	_, err := admin.Resolve(w.Context(), w.store, op.ID, admin.Resolution{
 		Succeeded: credits > 0, By: "bob", Reason: "the bank's records", MayStillRun: true,
 	})
@@ -145,24 +145,25 @@ func killed(w *world, admitting bool, way time.Duration, helpful bool) {
 
 func TestCase_CD7_TheOutcomeCantBeWritten(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(pawl.Handle[credit](blind{teller{bank: w.bank}})) // only this process knows the outcome
-		p.link.disturb(func(call string) fault { return fault{fail: call == "Report" || call == "Change"} })
+		// only this process knows the outcome
+		p := w.start(pawl.Handle[credit](noFindHandler{bankHandler{bank: w.bank}}))
+		p.link.setFaults(func(call string) fault { return fault{fail: call == "Report" || call == "Change"} })
 		patient, cancel := context.WithTimeout(w.Context(), time.Minute)
 		defer cancel()
 		_, err := p.Execute(patient, under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
+		w.wantErr("Execute", err, pawl.ErrPending)
 		w.ok(patient.Err()) // it answered by itself
-		p.link.disturb(nil)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
-		if w.bank.called() != 1 {
-			w.Errorf("%d calls, want 1", w.bank.called())
+		p.link.setFaults(nil)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d calls, want 1", w.bank.callCount())
 		}
 	})
 }
 
 func TestCase_CD8_ALookupFindsNothingYet(t *testing.T) { // [E2]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.inFlight.Go(func() { time.Sleep(2 * time.Hour); w.bank.create(c.OperationID, c.Intent) })
 				<-ctx.Done()
@@ -170,22 +171,22 @@ func TestCase_CD8_ALookupFindsNothingYet(t *testing.T) { // [E2]
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		op := w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+		w.wantErr("Execute", err, pawl.ErrPending)
+		op := w.wantOutcome(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
 		time.Sleep(2 * time.Hour)
 		w.ok(p.Observe(w.Context(), pawl.Observation{
 			OperationID: op.ID, Intent: c250, Outcome: pawl.Succeeded("cr_1"), Source: "webhook",
 		}))
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1)
-		if w.bank.called() != 1 {
-			w.Errorf("%d calls, want 1", w.bank.called())
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1)
+		if w.bank.callCount() != 1 {
+			w.Errorf("%d calls, want 1", w.bank.callCount())
 		}
 	})
 }
 
 func TestLaggingProviderRecordsDontCauseEscalation(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.bank.create(c.OperationID, c.Intent)
 				return pawl.Outcome{}, errors.New("no answer")
@@ -199,13 +200,13 @@ func TestLaggingProviderRecordsDontCauseEscalation(t *testing.T) {
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		w.ends(p, under("order-17"), pawl.StatusSucceeded, 1) // without escalation
+		w.wantErr("Execute", err, pawl.ErrPending)
+		w.wantOutcome(p, under("order-17"), pawl.StatusSucceeded, 1) // without escalation
 	})
 }
 
 // unanswered is a handler whose calls get no answer.
-func (w *world) unanswered(t *teller) {
+func (w *world) unanswered(t *bankHandler) {
 	t.perform = func(ctx context.Context, _ pawl.Call[credit]) (pawl.Outcome, error) {
 		<-ctx.Done()
 		return pawl.Outcome{}, ctx.Err()
@@ -214,15 +215,16 @@ func (w *world) unanswered(t *teller) {
 
 func TestCase_CD9_ALookupFindsAnotherIntent(t *testing.T) {
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			w.unanswered(t)
 			t.find = func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error) {
 				return credit{"A-1187", "2500.00"}, pawl.Succeeded("cr_9"), nil
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		if op := w.ends(p, under("order-17"), pawl.StatusConflict, 0); op.Result != "" || !op.DuplicateSuspected {
+		w.wantErr("Execute", err, pawl.ErrPending)
+		if op := w.wantOutcome(p, under("order-17"), pawl.StatusConflict, 0); op.Result != "" ||
+			!op.DuplicateSuspected {
 			w.Errorf("the operation is %+v, want no result, and a mark", op)
 		}
 	})
@@ -231,7 +233,7 @@ func TestCase_CD9_ALookupFindsAnotherIntent(t *testing.T) {
 func TestCase_CD10_TheProviderAnswersTooLate(t *testing.T) {
 	scenario(t, func(w *world) {
 		calls, healthy := 0, time.Now().Add(20*time.Minute)
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.keepKeys()
 			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				calls++
@@ -245,8 +247,8 @@ func TestCase_CD10_TheProviderAnswersTooLate(t *testing.T) {
 			}
 		}))
 		_, err := p.Execute(w.Context(), under("order-17"))
-		w.fails("Execute", err, pawl.ErrPending)
-		w.ends(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
+		w.wantErr("Execute", err, pawl.ErrPending)
+		w.wantOutcome(p, under("order-17"), pawl.StatusNeedsReconciliation, 0)
 		if calls != 1 {
 			w.Errorf("%d calls, want 1: the provider can have forgotten the key", calls)
 		}
@@ -255,7 +257,7 @@ func TestCase_CD10_TheProviderAnswersTooLate(t *testing.T) {
 
 func TestCase_CD12_CloseWaitsForCallsAndRejectsNewWork(t *testing.T) { // [E7]
 	scenario(t, func(w *world) {
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(5 * time.Second)
 				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
@@ -268,13 +270,13 @@ func TestCase_CD12_CloseWaitsForCallsAndRejectsNewWork(t *testing.T) { // [E7]
 		time.Sleep(time.Second)
 		w.ok(p.Close())
 		requests.Wait()
-		if w.bank.called() != 50 {
-			w.Errorf("%d calls, want 50", w.bank.called())
+		if w.bank.callCount() != 50 {
+			w.Errorf("%d calls, want 50", w.bank.callCount())
 		}
 		_, err := p.Execute(w.Context(), under("late"))
-		w.fails("a request after Close", err, pawl.ErrNotConfirmed)
+		w.wantErr("a request after Close", err, pawl.ErrNotConfirmed)
 
-		p = w.start(w.teller(func(t *teller) {
+		p = w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				time.Sleep(10 * time.Minute) // it ignores its context
 				return pawl.Outcome{}, nil
@@ -282,15 +284,15 @@ func TestCase_CD12_CloseWaitsForCallsAndRejectsNewWork(t *testing.T) { // [E7]
 		}))
 		requests.Go(func() { _, _ = p.Execute(w.Context(), under("hanging")) })
 		time.Sleep(time.Second)
-		w.fails("Close with a handler that hangs", p.Close(), pawl.ErrUnavailable)
+		w.wantErr("Close with a handler that hangs", p.Close(), pawl.ErrUnavailable)
 		requests.Wait()
 	})
 }
 
 func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 	for name, perform := range map[string]func() (pawl.Outcome, error){
-		"an error":                  func() (pawl.Outcome, error) { return pawl.Outcome{}, &leaky{"secret"} },
-		"an outcome and an error":   func() (pawl.Outcome, error) { return pawl.Succeeded("cr_1"), &leaky{"secret"} },
+		"an error":                  func() (pawl.Outcome, error) { return pawl.Outcome{}, &secretError{"secret"} },
+		"an outcome and an error":   func() (pawl.Outcome, error) { return pawl.Succeeded("cr_1"), &secretError{"secret"} },
 		"the zero outcome":          func() (pawl.Outcome, error) { return pawl.Outcome{}, nil },
 		"Absent, which is for Find": func() (pawl.Outcome, error) { return pawl.Absent(), nil },
 		"a panic": func() (pawl.Outcome, error) {
@@ -302,11 +304,11 @@ func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(w *world) {
 				w.config.Passive = true
-				p := w.start(pawl.Handle[credit](teller{
+				p := w.start(pawl.Handle[credit](bankHandler{
 					perform: func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) { return perform() },
 				}))
 				op, err := p.Execute(w.Context(), under("order-17"))
-				w.fails("Execute", err, pawl.ErrPending)
+				w.wantErr("Execute", err, pawl.ErrPending)
 				if op.Status != pawl.StatusUnknown ||
 					name == "Absent, which is for Find" && !strings.Contains(op.Reason, "Absent") {
 					w.Errorf("the operation is %s (%s), want unknown", op.Status, op.Reason)
@@ -331,15 +333,15 @@ func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 	}
 }
 
-// leaky is an error whose text must not be logged.
-type leaky struct{ text string }
+// secretError is an error whose text must not be logged.
+type secretError struct{ text string }
 
-func (e *leaky) Error() string { return e.text }
+func (e *secretError) Error() string { return e.text }
 
 func TestCase_CD15_DeclinedCallFailsWithoutRetry(t *testing.T) {
 	scenario(t, func(w *world) {
 		calls := 0
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
 				calls++
 				return pawl.Failed("declined"), nil
@@ -348,7 +350,7 @@ func TestCase_CD15_DeclinedCallFailsWithoutRetry(t *testing.T) {
 		r := w.issue(p, "ticket-42")
 		for range 2 {
 			op, err := p.Execute(w.Context(), r)
-			w.fails("Execute", err, pawl.ErrFailed)
+			w.wantErr("Execute", err, pawl.ErrFailed)
 			if op.Reason != "declined" || calls != 1 {
 				w.Errorf("the reason is %q after %d calls", op.Reason, calls)
 			}
@@ -369,11 +371,11 @@ func TestCase_CD17_TimingsThatDontFit(t *testing.T) {
 		}
 	}
 	scenario(t, func(w *world) {
-		short := w.teller(func(t *teller) {
+		short := w.newHandler(func(t *bankHandler) {
 			t.timings = timings.Kind{CallTimeout: 11 * 365 * 24 * time.Hour, Provider: deduplication}
 		})
 		_, err := pawl.New(w.Context(), w.store, nil, short)
-		w.fails("New", err, pawl.ErrMisconfigured)
+		w.wantErr("New", err, pawl.ErrMisconfigured)
 		if !strings.Contains(err.Error(), "CallTimeout must be at most 58s") {
 			w.Errorf("%q doesn't give the longest timeout", err)
 		}
@@ -393,6 +395,6 @@ func TestAFailureWithNullSettlesNothing(t *testing.T) {
 		w.ok(p.Observe(w.Context(), pawl.Observation{
 			OperationID: op.ID, Intent: null, Outcome: pawl.Failed("declined"), Source: "webhook",
 		}))
-		w.ends(p, under("order-17"), pawl.StatusUnknown, 0)
+		w.wantOutcome(p, under("order-17"), pawl.StatusUnknown, 0)
 	})
 }

@@ -19,7 +19,7 @@ func TestCase_CB2_CB3_SignedGrants(t *testing.T) {
 		p := w.start()
 		token := w.sign(nil)
 		_, err := p.Execute(w.Context(), pawl.Request{Under: "forged " + token, Caller: ana})
-		w.fails("a forged token", err, pawl.ErrRefused)
+		w.wantErr("a forged token", err, pawl.ErrRefused)
 		if len(w.operations()) > 0 {
 			w.Error("a forged token was written down")
 		}
@@ -29,8 +29,8 @@ func TestCase_CB2_CB3_SignedGrants(t *testing.T) {
 			})
 			w.ok(err)
 		}
-		if w.bank.called() != 2 {
-			w.Errorf("%d calls, want one for each issuer", w.bank.called())
+		if w.bank.callCount() != 2 {
+			w.Errorf("%d calls, want one for each issuer", w.bank.callCount())
 		}
 	})
 }
@@ -51,7 +51,7 @@ func TestCase_CB4_AWrongRequestUsesNothing(t *testing.T) {
 			} {
 				wrong.Under = right.Under
 				_, err := p.Execute(w.Context(), wrong)
-				w.fails(what+" with another "+why, err, pawl.ErrRefused)
+				w.wantErr(what+" with another "+why, err, pawl.ErrRefused)
 			}
 			if _, err := p.Status(w.Context(), right); driver.ClassOf(err) != pawl.ErrNotFound {
 				w.Errorf("%s was used by a wrong request [A9]", what)
@@ -68,7 +68,7 @@ func TestCase_CB5_CB6_CB12_InvalidRequestsDontReachTheStore(t *testing.T) {
 		w.config.Passive = true
 		p := w.start()
 		var calls atomic.Int32
-		p.link.disturb(func(string) fault { calls.Add(1); return fault{} })
+		p.link.setFaults(func(string) fault { calls.Add(1); return fault{} })
 		requests := map[string]pawl.Request{
 			"no Under":  {Caller: ana, Intent: c250},
 			"no intent": {Under: pawl.Key("k"), Caller: ana},
@@ -93,13 +93,13 @@ func TestCase_CB5_CB6_CB12_InvalidRequestsDontReachTheStore(t *testing.T) {
 		}
 		for what, r := range requests {
 			_, err := p.Execute(w.Context(), r)
-			w.fails(what, err, pawl.ErrInvalid)
+			w.wantErr(what, err, pawl.ErrInvalid)
 		}
 		for _, details := range []string{
 			`{"n":9007199254740993}`, `{"n":1e400}`, `{"n":1,"n":2}`, `{"n":"\u0000"}`, `{"n":"\ud800"}`, `[1]`, `{}{}`, ``,
 		} {
 			_, err := pawl.NewIntent("credit.create", []byte(details))
-			w.fails(details, err, pawl.ErrInvalid)
+			w.wantErr(details, err, pawl.ErrInvalid)
 		}
 		if calls.Load() > 0 {
 			w.Errorf("%d calls reached the store", calls.Load())
@@ -142,8 +142,8 @@ func TestCase_CB11_SpellingsOfOneIntent(t *testing.T) {
 			if i == 0 {
 				first = op
 			}
-			if !cmp.Equal(op, first) || w.bank.called() != 1 {
-				w.Errorf("%s: %+v and %d calls, want the first operation", details, op, w.bank.called())
+			if !cmp.Equal(op, first) || w.bank.callCount() != 1 {
+				w.Errorf("%s: %+v and %d calls, want the first operation", details, op, w.bank.callCount())
 			}
 		}
 	})
@@ -164,7 +164,7 @@ func TestCase_CB13_ChangesAfterTheCallBegan(t *testing.T) {
 		scopes := []string{"b", "a"}
 		details := []byte(`{"account":"A-1187","amount":"250.00"}`)
 		result := []byte("cr_1")
-		p := w.start(w.teller(func(t *teller) {
+		p := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.bank.create(c.OperationID, c.Intent)
 				out := pawl.Succeeded(result)
@@ -194,11 +194,11 @@ func TestCase_CB14_CF7_ANewSession(t *testing.T) {
 		w.ok(err)
 		r.Caller.Generation = "8"
 		_, err = p.Execute(w.Context(), r)
-		w.fails("the new session", err, pawl.ErrRefused)
+		w.wantErr("the new session", err, pawl.ErrRefused)
 		if !strings.Contains(fmt.Sprint(err), "query its status") {
 			w.Errorf("%q doesn't say how to read the outcome", err)
 		}
-		w.ends(p, r, pawl.StatusSucceeded, 1) // [M5]
+		w.wantOutcome(p, r, pawl.StatusSucceeded, 1) // [M5]
 	})
 }
 
@@ -209,7 +209,7 @@ func TestCase_CF18_ATokenThatWasSignedAgain(t *testing.T) {
 		w.ok(err)
 		time.Sleep(time.Second)
 		later := pawl.Request{Under: w.sign(nil), Caller: ana} // C-A5: a later iat and exp
-		w.ends(p, later, pawl.StatusSucceeded, 1)
+		w.wantOutcome(p, later, pawl.StatusSucceeded, 1)
 		_, err = p.Execute(w.Context(), later)
 		w.ok(err)
 		other := pawl.Request{
@@ -217,9 +217,9 @@ func TestCase_CF18_ATokenThatWasSignedAgain(t *testing.T) {
 			Caller: ana,
 		}
 		_, err = p.Status(w.Context(), other)
-		w.fails("Status for another intent", err, pawl.ErrKeyReused)
+		w.wantErr("Status for another intent", err, pawl.ErrKeyReused)
 		_, err = p.Execute(w.Context(), other)
-		w.fails("Execute for another intent", err, pawl.ErrKeyReused)
+		w.wantErr("Execute for another intent", err, pawl.ErrKeyReused)
 	})
 }
 
@@ -242,7 +242,7 @@ func TestPermanentReadErrorIsNotRetryable(t *testing.T) {
 			"an unclean key":    under("order-17 "),
 		} {
 			_, err := p.Execute(w.Context(), r)
-			w.fails(name, err, pawl.ErrMisconfigured)
+			w.wantErr(name, err, pawl.ErrMisconfigured)
 		}
 	})
 }

@@ -16,27 +16,27 @@ import (
 // wantStatus checks the status of a request's operation now, and the number of calls so far.
 func (w *world) wantStatus(p *process, r pawl.Request, want pawl.Status, calls int) {
 	w.Helper()
-	if op, _ := p.Status(w.Context(), r); op.Status != want || w.bank.called() != calls {
-		w.Errorf("the operation is %q after %d calls, want %q after %d", op.Status, w.bank.called(), want, calls)
+	if op, _ := p.Status(w.Context(), r); op.Status != want || w.bank.callCount() != calls {
+		w.Errorf("the operation is %q after %d calls, want %q after %d", op.Status, w.bank.callCount(), want, calls)
 	}
 }
 
 func TestAfterACrashOnlyRecoveryCalls(t *testing.T) { // [A2, E5]
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		victim, other := w.start(), w.start(w.teller((*teller).keepKeys))
+		victim, other := w.start(), w.start(w.newHandler((*bankHandler).keepKeys))
 		r := w.issue(other, "ticket-42")
-		victim.link.disturb(on("Admit", fault{after: time.Second}))
+		victim.link.setFaults(on("Admit", fault{after: time.Second}))
 		w.inFlight.Go(func() { time.Sleep(time.Second / 2); victim.link.killed.Store(true) })
 		_, err := victim.Execute(w.Context(), r)
-		w.fails("the process that died", err, pawl.ErrNotConfirmed)
+		w.wantErr("the process that died", err, pawl.ErrNotConfirmed)
 		for range 2 { // within its lease, and after it
 			_, err = other.Execute(w.Context(), r)
-			w.fails("the repeated request", err, pawl.ErrPending)
+			w.wantErr("the repeated request", err, pawl.ErrPending)
 			w.wantStatus(other, r, pawl.StatusAdmitted, 0)
 			time.Sleep(time.Minute)
 		}
-		w.fails("a revocation of the used grant",
+		w.wantErr("a revocation of the used grant",
 			other.Revoke(w.Context(), r.Under, pawl.Revocation{By: "bob"}), pawl.ErrRefused)
 		w.ok(other.Recover(w.Context()))
 		w.wantStatus(other, r, pawl.StatusSucceeded, 1)
@@ -47,11 +47,11 @@ func TestAnUnreachableStoreRunsNothing(t *testing.T) { // [A6]
 	scenario(t, func(w *world) {
 		p := w.start()
 		r := w.issue(p, "ticket-42")
-		p.link.disturb(func(string) fault { return fault{fail: true} })
+		p.link.setFaults(func(string) fault { return fault{fail: true} })
 		_, err := p.Execute(w.Context(), r)
-		w.fails("the request", err, pawl.ErrNotConfirmed)
+		w.wantErr("the request", err, pawl.ErrNotConfirmed)
 		time.Sleep(5 * time.Minute)
-		p.link.disturb(nil)
+		p.link.setFaults(nil)
 		w.wantStatus(p, r, "", 0)
 		_, err = p.Execute(w.Context(), r)
 		w.ok(err)
@@ -64,9 +64,9 @@ func TestRecoveryFindsASuccessThatWasNotWritten(t *testing.T) {
 		w.config.Passive = true
 		p, other := w.start(), w.start()
 		r := w.issue(p, "ticket-42")
-		p.link.disturb(func(call string) fault { return fault{fail: call == "Report" || call == "Change"} })
+		p.link.setFaults(func(call string) fault { return fault{fail: call == "Report" || call == "Change"} })
 		_, err := p.Execute(w.Context(), r)
-		w.fails("the request", err, pawl.ErrPending)
+		w.wantErr("the request", err, pawl.ErrPending)
 		time.Sleep(time.Minute)
 		w.wantStatus(other, r, pawl.StatusAdmitted, 1)
 		w.ok(other.Recover(w.Context()))
@@ -77,7 +77,7 @@ func TestRecoveryFindsASuccessThatWasNotWritten(t *testing.T) {
 func TestAPausedOwnersTimeoutKeepsTheRecoveredSuccess(t *testing.T) { // [M2, O1]
 	scenario(t, func(w *world) {
 		w.config.Passive = true
-		sleeper := w.start(w.teller(func(t *teller) {
+		sleeper := w.start(w.newHandler(func(t *bankHandler) {
 			t.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				w.bank.create(c.OperationID, c.Intent)
 				time.Sleep(2 * time.Minute)
@@ -94,7 +94,7 @@ func TestAPausedOwnersTimeoutKeepsTheRecoveredSuccess(t *testing.T) { // [M2, O1
 		w.ok(err)
 		time.Sleep(5 * time.Minute)
 		request.Wait()
-		if op := w.ends(other, r, pawl.StatusSucceeded, 1); op.Result == "" ||
+		if op := w.wantOutcome(other, r, pawl.StatusSucceeded, 1); op.Result == "" ||
 			op.Result != recovered.Result || op.DuplicateSuspected {
 			w.Errorf("after the late report, the operation is %+v, want %+v", op, recovered)
 		}
@@ -122,9 +122,9 @@ func TestNoPurgeFreesASignedGrant(t *testing.T) {
 			_, err := admin.Purge(w.Context(), w.store)
 			w.ok(err)
 		}
-		if w.bank.called() != 1 || len(w.operations()) != 0 {
+		if w.bank.callCount() != 1 || len(w.operations()) != 0 {
 			w.Errorf("%d calls, and %d operations are left; want one call, and both operations purged",
-				w.bank.called(), len(w.operations()))
+				w.bank.callCount(), len(w.operations()))
 		}
 	})
 }

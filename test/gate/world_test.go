@@ -45,7 +45,7 @@ type world struct {
 	*testing.T
 	store  driver.Store
 	bank   *bank
-	notary *notary
+	notary *grantSigner
 	config pawl.Config // of each process that starts
 	wrap   func(*link) driver.Store
 
@@ -73,7 +73,7 @@ func collectViolations(t *testing.T, play func(*world)) (wrong []string) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t}
 		w.bank = &bank{world: w, calls: map[string]int{}, first: map[string]time.Time{}, credits: map[string][]credit{}}
-		w.notary = &notary{grants: map[string]driver.SignedGrant{}}
+		w.notary = &grantSigner{grants: map[string]driver.SignedGrant{}}
 		w.config = pawl.Config{Verifier: w.notary, Logger: slog.New(slog.NewTextHandler(w, nil)), OnEvent: w.onEvent}
 		w.store = w.newStore("support")
 		time.Sleep(time.Minute) // a new store refuses signed grants that were issued before it
@@ -126,7 +126,7 @@ func (w *world) onEvent(_ context.Context, e pawl.Event) {
 	w.events = append(w.events, e)
 }
 
-func (w *world) wrongf(format string, args ...any) {
+func (w *world) addViolationf(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.wrong = append(w.wrong, fmt.Sprintf(format, args...))
@@ -142,7 +142,7 @@ type process struct {
 func (w *world) start(handlers ...pawl.Handler) *process {
 	w.Helper()
 	if len(handlers) == 0 {
-		handlers = []pawl.Handler{w.teller(nil)}
+		handlers = []pawl.Handler{w.newHandler(nil)}
 	}
 	return w.startOn(&link{Store: w.store, world: w}, handlers...)
 }
@@ -167,8 +167,8 @@ func (w *world) ok(err error) {
 	}
 }
 
-// fails checks the class of an error. The class "" is that of an internal error.
-func (w *world) fails(what string, err error, want driver.Class) {
+// wantErr checks the class of an error. The class "" is that of an internal error.
+func (w *world) wantErr(what string, err error, want driver.Class) {
 	w.Helper()
 	if err == nil || driver.ClassOf(err) != want {
 		w.Errorf("%s: got the error %v of the class %q, want %q", what, err, driver.ClassOf(err), want)
@@ -183,8 +183,8 @@ func (w *world) issue(p *process, id string) pawl.Request {
 	return pawl.Request{Under: grant, Caller: ana}
 }
 
-// ends waits for the outcome of a request, and checks it and the number of credits.
-func (w *world) ends(p *process, r pawl.Request, want pawl.Status, credits int) pawl.Operation {
+// wantOutcome waits for the outcome of a request, and checks it and the number of credits.
+func (w *world) wantOutcome(p *process, r pawl.Request, want pawl.Status, credits int) pawl.Operation {
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.Context(), time.Hour)
 	defer cancel()
@@ -198,7 +198,7 @@ func (w *world) ends(p *process, r pawl.Request, want pawl.Status, credits int) 
 func (w *world) row(id string) *driver.Operation {
 	k, err := w.store.Find(context.WithoutCancel(w.Context()), uuid.MustParse(id))
 	if err != nil {
-		w.wrongf("the store: %v", err)
+		w.addViolationf("the store: %v", err)
 	}
 	return k.Operation
 }
@@ -207,15 +207,15 @@ func (w *world) row(id string) *driver.Operation {
 func (w *world) compare(id string) {
 	switch o, credits := w.row(id), w.bank.count(id); {
 	case credits > 1:
-		w.wrongf("operation %s: %d credits", id, credits)
+		w.addViolationf("operation %s: %d credits", id, credits)
 	case o == nil:
 		if credits > 0 && !w.wasRestored() {
-			w.wrongf("operation %s: a credit without an operation", id)
+			w.addViolationf("operation %s: a credit without an operation", id)
 		}
 	case credits > 0 && o.Status == driver.Failed:
-		w.wrongf("operation %s: failed, and there is a credit", id)
+		w.addViolationf("operation %s: failed, and there is a credit", id)
 	case credits == 0 && o.Status == driver.Succeeded:
-		w.wrongf("operation %s: succeeded without a credit", id)
+		w.addViolationf("operation %s: succeeded without a credit", id)
 	}
 }
 
@@ -303,8 +303,8 @@ func (b *bank) find(key string) (c credit, ok bool) {
 	return b.credits[key][0], true
 }
 
-// called returns how many calls arrived.
-func (b *bank) called() (calls int) {
+// callCount returns how many calls arrived.
+func (b *bank) callCount() (calls int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, n := range b.calls {
@@ -319,17 +319,17 @@ func (b *bank) count(key string) int {
 	return len(b.credits[key])
 }
 
-// teller is the bank's handler. A test can replace its calls.
-type teller struct {
+// bankHandler is the bank's handler. A test can replace its calls.
+type bankHandler struct {
 	bank    *bank
 	timings timings.Kind
 	perform func(context.Context, pawl.Call[credit]) (pawl.Outcome, error)
 	find    func(context.Context, pawl.Call[credit]) (credit, pawl.Outcome, error)
 }
 
-// teller returns the bank's handler, changed.
-func (w *world) teller(change func(*teller)) pawl.Handler {
-	t := teller{bank: w.bank}
+// newHandler returns the bank's handler, changed.
+func (w *world) newHandler(change func(*bankHandler)) pawl.Handler {
+	t := bankHandler{bank: w.bank}
 	if change != nil {
 		change(&t)
 	}
@@ -337,19 +337,19 @@ func (w *world) teller(change func(*teller)) pawl.Handler {
 }
 
 // keepKeys makes the bank deduplicate by idempotency key, and the handler declare that.
-func (t *teller) keepKeys() {
+func (t *bankHandler) keepKeys() {
 	t.bank.keepsFor = deduplication.KeepsKeysFor
 	t.timings.Provider = deduplication
 }
 
-func (t teller) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+func (t bankHandler) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 	if t.perform != nil {
 		return t.perform(ctx, c)
 	}
 	return pawl.Succeeded(t.bank.create(c.OperationID, c.Intent)), nil
 }
 
-func (t teller) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
+func (t bankHandler) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
 	if t.find != nil {
 		return t.find(ctx, c)
 	}
@@ -360,16 +360,16 @@ func (t teller) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Out
 	return theirs, pawl.Succeeded("cr_1"), nil
 }
 
-func (t teller) Timings() timings.Kind { return t.timings }
+func (t bankHandler) Timings() timings.Kind { return t.timings }
 
-// notary signs grants, and knows the ones that it signed.
-type notary struct {
+// grantSigner signs grants, and knows the ones that it signed.
+type grantSigner struct {
 	mu     sync.Mutex
 	grants map[string]driver.SignedGrant
 }
 
 // Sign implements driver.Signer.
-func (n *notary) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
+func (n *grantSigner) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	token := fmt.Sprintf("token %d", len(n.grants))
@@ -378,7 +378,7 @@ func (n *notary) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
 }
 
 // Verify implements driver.Verifier.
-func (n *notary) Verify(_ context.Context, token string) (driver.SignedGrant, error) {
+func (n *grantSigner) Verify(_ context.Context, token string) (driver.SignedGrant, error) {
 	if strings.HasPrefix(token, "forged ") {
 		return driver.SignedGrant{}, driver.Errorf(driver.ErrRefused, "the signature is wrong")
 	}
@@ -386,7 +386,7 @@ func (n *notary) Verify(_ context.Context, token string) (driver.SignedGrant, er
 }
 
 // Read implements driver.Verifier.
-func (n *notary) Read(token string) (driver.SignedGrant, error) {
+func (n *grantSigner) Read(token string) (driver.SignedGrant, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if g, ok := n.grants[strings.TrimPrefix(token, "forged ")]; ok {

@@ -18,7 +18,7 @@ import (
 // The history belongs to the requester alice, the default tenant, and the kinds credit.create and mcp.read. All of it
 // has succeeded. Most filters therefore select nothing, which is their most expensive case.
 //
-// A name in braces stands for a row that is created before the call is measured; see world.fixture.
+// A name in braces stands for a row that is created before the call is measured; see world.seedRow.
 
 const (
 	credit = `"intent": {"kind": "credit.create", "details": {"account": "{new}"}}`
@@ -196,7 +196,7 @@ func jobs() []job {
 }
 
 func callTool(ctx context.Context, w *world) error {
-	options := toolcall.Options{Name: w.fill("{new}"), Kind: "mcp.read", Logger: quiet()}
+	options := toolcall.Options{Name: w.expand("{new}"), Kind: "mcp.read", Logger: quiet()}
 	backend, err := toolcall.Local(ctx, w.gate, w.desk, options)
 	if err != nil {
 		return err

@@ -31,9 +31,9 @@ import (
 type database struct {
 	store driver.Store
 	url   string
-	read  func() int64       // how much the database has read so far
-	noise int64              // how much two runs of one call can differ, in the same unit
-	add   func(copies []age) // inserts a copy of an action's rows for each age
+	read  func() int64             // how much the database has read so far
+	noise int64                    // how much two runs of one call can differ, in the same unit
+	add   func(copies []rowCopier) // inserts a copy of an action's rows for each age
 }
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -43,8 +43,8 @@ func shortRetention() timings.Timings {
 	return timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour}
 }
 
-// age turns the values of an action's rows into those of another, older action.
-type age struct {
+// rowCopier turns the values of an action's rows into those of another, older action.
+type rowCopier struct {
 	original, id uuid.UUID
 	name         string // replaces originalName
 	by           time.Duration
@@ -56,7 +56,7 @@ const originalName = "original"
 
 var timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 
-func (a age) apply(value any) any {
+func (a rowCopier) apply(value any) any {
 	switch v := value.(type) {
 	case string:
 		v = strings.ReplaceAll(v, originalName, a.name)
@@ -101,7 +101,7 @@ func (a age) apply(value any) any {
 	return value
 }
 
-func (a age) applyAll(values []any) []any {
+func (a rowCopier) applyAll(values []any) []any {
 	copied := make([]any, len(values))
 	for i, v := range values {
 		copied[i] = a.apply(v)
@@ -126,7 +126,7 @@ func onSQLite(t *testing.T) database {
 		must.Succeed(t, err)
 		return bytes / 4096
 	}
-	add := func(copies []age) {
+	add := func(copies []rowCopier) {
 		db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
 		must.Succeed(t, err)
 		defer db.Close()
@@ -137,7 +137,7 @@ func onSQLite(t *testing.T) database {
 	return database{store: store, url: "sqlite:" + path, read: read, noise: 400, add: add}
 }
 
-func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
+func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []rowCopier) {
 	tx, err := db.BeginTx(t.Context(), nil)
 	must.Succeed(t, err)
 	columns := 0
@@ -160,7 +160,7 @@ func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []age) {
 
 // onPostgreSQL counts the buffers that statements have read.
 func onPostgreSQL(t *testing.T) database {
-	server := pgtest.Start(t, pgtest.Newest(t),
+	server := pgtest.Start(t, pgtest.NewestVersion(t),
 		map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
 	dsn := server.Database(t)
 	store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: quiet()})
@@ -177,7 +177,7 @@ func onPostgreSQL(t *testing.T) database {
 		must.Succeed(t, conn.QueryRow(t.Context(), sql).Scan(&buffers))
 		return buffers
 	}
-	add := func(copies []age) {
+	add := func(copies []rowCopier) {
 		for _, table := range tables() {
 			rows, err := conn.Query(t.Context(), "SELECT * FROM pawl."+table+" WHERE id = $1", copies[0].original)
 			must.Succeed(t, err)
@@ -201,16 +201,16 @@ func onMongoDB(t *testing.T) database {
 	if !needtest.Long() {
 		t.Skip("filling MongoDB takes more than a minute; make long does it, with PAWL_LONG=1")
 	}
-	primary := mongotest.Lab{TB: t}.Set("set", 1).Members[0]
+	primary := mongotest.Launcher{TB: t}.Set("set", 1).Members[0]
 	uri := mongotest.URI(primary)
 	store, err := mongostore.Open(t.Context(), uri, &mongostore.Options{Timings: shortRetention(), Logger: quiet()})
 	must.Succeed(t, err)
 	read := func() int64 {
-		counts := primary.Insist(`{"serverStatus": 1}`).Lookup("metrics", "queryExecutor").Document()
+		counts := primary.RetryCommand(`{"serverStatus": 1}`).Lookup("metrics", "queryExecutor").Document()
 		return counts.Lookup("scanned").AsInt64() + counts.Lookup("scannedObjects").AsInt64()
 	}
 	var row bson.D // is read only once, because the measured jobs add notifications to it
-	add := func(copies []age) {
+	add := func(copies []rowCopier) {
 		rows := primary.Client.Database(store.Database().Name()).Collection("pawl")
 		if row == nil {
 			id := bson.Binary{Subtype: bson.TypeBinaryUUID, Data: copies[0].original[:]}

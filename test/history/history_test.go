@@ -68,12 +68,12 @@ func (w *world) addHistory(from, to int) {
 	original := rules.GrantOperationID(w.store.Identity(), "", originalName)
 	// Insert in chunks, because each transaction on SQLite delays the server's health probe.
 	for start := from; start < to; start += smallHistory {
-		var copies []age
+		var copies []rowCopier
 		for n := start + smallHistory; n > start; n-- {
 			by := 72*time.Hour + time.Duration(n)*time.Minute
 			// With random IDs, SQLite's count would depend on how much of the primary key fits into its page cache.
 			id := uuid.MustParse(fmt.Sprintf("%08x-0000-4000-8000-000000000000", n))
-			copies = append(copies, age{
+			copies = append(copies, rowCopier{
 				original: original, id: id, name: "old-" + strconv.Itoa(n), by: by, isToolCall: n%2 == 0,
 			})
 		}
@@ -87,7 +87,7 @@ func (w *world) measureApprovals() int64 {
 	const actions = 5
 	before := w.read()
 	for range actions {
-		w.approveAndRun(w.fill("{new}"))
+		w.approveAndRun(w.expand("{new}"))
 	}
 	return (w.read() - before) / actions
 }
@@ -107,15 +107,15 @@ func (w *world) measure() (costs []cost) {
 		costs = append(costs, cost{call: call, read: w.read() - before})
 	}
 	for _, call := range apiCalls() {
-		filled := w.fill(call)
+		filled := w.expand(call)
 		measure(call, func() { w.send(w.api, filled) })
 	}
 	for _, call := range consolePages() {
-		filled := w.withHiddenFields(w.fill(call))
+		filled := w.withHiddenFields(w.expand(call))
 		measure("console: "+call, func() { w.send(w.console, filled) })
 	}
 	for _, command := range commands() {
-		filled := w.fill(command)
+		filled := w.expand(command)
 		measure("pawl "+command, func() { w.run(filled) })
 	}
 	for _, j := range jobs() {

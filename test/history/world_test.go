@@ -147,20 +147,20 @@ func (w *world) run(command string) {
 
 var placeholder = regexp.MustCompile(`\{([a-z]+)(_[a-z]+)?\}`)
 
-// fill replaces the placeholders of a call, and creates the rows that they stand for.
-func (w *world) fill(call string) string {
+// expand replaces the placeholders of a call, and creates the rows that they stand for.
+func (w *world) expand(call string) string {
 	w.values = map[string]string{}
 	return placeholder.ReplaceAllStringFunc(call, func(text string) string {
 		key := strings.Trim(text, "{}")
 		if w.values[key] == "" {
-			w.fixture(placeholder.FindStringSubmatch(text)[1])
+			w.seedRow(placeholder.FindStringSubmatch(text)[1])
 		}
 		return w.values[key]
 	})
 }
 
-// fixture creates a row in some state. It sets the values of the placeholders for its name, its ID, and so on.
-func (w *world) fixture(state string) {
+// seedRow creates a row in some state. It sets the values of the placeholders for its name, its ID, and so on.
+func (w *world) seedRow(state string) {
 	w.names++
 	name := fmt.Sprint("new-", w.names)
 	w.values[state] = name

@@ -30,7 +30,7 @@ func TestScriptedDayHasSameResultsBehindTheProxy(t *testing.T) {
 		t.Logf("PAWL_SEED=%d", seed)
 		steps = script(seed, 200)
 	}
-	t.Logf("%d calls, of which %d are free", count(steps, anyCall), count(steps, call.isFree))
+	t.Logf("%d calls, of which %d are free", count(steps, anyCall), count(steps, call.isAutoApproved))
 
 	direct, proxied := newAgent(t, false), newAgent(t, true)
 	for i, s := range steps {
@@ -58,7 +58,7 @@ func checkRequests(a *agent, steps []step) {
 				return later.tool == c.tool && asJSON(later.arguments) == asJSON(c.arguments)
 			}
 			switch {
-			case c.isFree():
+			case c.isAutoApproved():
 			case !c.fails:
 				want["succeeded"]++
 			case count(steps[i+1:], same) > 0:

@@ -50,12 +50,12 @@ func (m *model) conversation() (turns int, read string) {
 	return m.turns, m.read
 }
 
-// offer is a tool as a host describes it. Each API uses some of the fields.
-type offer struct {
-	Name         string  `json:"name"`
-	Function     *offer  `json:"function"`
-	Tools        []offer `json:"tools"`
-	Declarations []offer `json:"functionDeclarations"`
+// toolSpec is a tool as a host describes it. Each API uses some of the fields.
+type toolSpec struct {
+	Name         string     `json:"name"`
+	Function     *toolSpec  `json:"function"`
+	Tools        []toolSpec `json:"tools"`
+	Declarations []toolSpec `json:"functionDeclarations"`
 }
 
 // toolCall is a call of execute_sql.
@@ -65,7 +65,7 @@ type toolCall struct {
 }
 
 // findWrite returns the execute_sql tool of the server behind the proxy.
-func findWrite(namespace string, offers []offer) *toolCall {
+func findWrite(namespace string, offers []toolSpec) *toolCall {
 	for _, o := range offers {
 		if name := namespace + o.Name; strings.Contains(name, "db_write") && strings.HasSuffix(name, "execute_sql") {
 			return &toolCall{namespace: namespace, name: o.Name}
@@ -104,11 +104,11 @@ func asJSON(v any) string { return string(must.Value(json.Marshal(v))) }
 
 // prompt is a request to the model. Each API has the conversation in another field.
 type prompt struct {
-	Model    string  `json:"model"`
-	Tools    []offer `json:"tools"`
-	Messages []any   `json:"messages"`
-	Input    []any   `json:"input"`
-	Contents []any   `json:"contents"`
+	Model    string     `json:"model"`
+	Tools    []toolSpec `json:"tools"`
+	Messages []any      `json:"messages"`
+	Input    []any      `json:"input"`
+	Contents []any      `json:"contents"`
 }
 
 // decide returns the model's next call, or nil. A host's own questions, such as for a title, offer no tools.
@@ -162,7 +162,7 @@ func (m *model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-const lastWords = "Done."
+const finalReply = "Done."
 
 // inSameTurn separates statements that the model sends as parallel calls. Only anthropicEvents supports that.
 const inSameTurn = " & "
@@ -186,7 +186,7 @@ func anthropicEvents(model string, c *toolCall) []object {
 	}
 	reason := "end_turn"
 	if c == nil {
-		addBlock(0, object{"type": "text", "text": ""}, object{"type": "text_delta", "text": lastWords})
+		addBlock(0, object{"type": "text", "text": ""}, object{"type": "text_delta", "text": finalReply})
 	} else {
 		reason = "tool_use"
 		for i, sql := range strings.Split(c.arguments["sql"].(string), inSameTurn) {
@@ -204,7 +204,7 @@ func responseEvents(c *toolCall) []object {
 	id := rand.Text()
 	item := object{
 		"type": "message", "role": "assistant", "id": id,
-		"content": []object{{"type": "output_text", "text": lastWords}},
+		"content": []object{{"type": "output_text", "text": finalReply}},
 	}
 	if c != nil {
 		item = object{
@@ -221,7 +221,7 @@ func responseEvents(c *toolCall) []object {
 
 func chatEvents(c *toolCall) []object {
 	id := rand.Text()
-	delta := object{"role": "assistant", "content": lastWords}
+	delta := object{"role": "assistant", "content": finalReply}
 	reason := "stop"
 	if c != nil {
 		function := object{"name": c.name, "arguments": asJSON(c.arguments)}
@@ -238,7 +238,7 @@ func chatEvents(c *toolCall) []object {
 }
 
 func geminiEvents(c *toolCall) []object {
-	part := object{"text": lastWords}
+	part := object{"text": finalReply}
 	if c != nil {
 		part = object{"functionCall": object{"name": c.name, "args": c.arguments}}
 	}

@@ -23,8 +23,8 @@ type call struct {
 
 func (c call) String() string { return fmt.Sprintf("%s %.100s", c.tool, fmt.Sprint(c.arguments)) }
 
-// isFree agrees with the flag --free of the day's proxies.
-func (c call) isFree() bool {
+// isAutoApproved agrees with the flag --free of the day's proxies.
+func (c call) isAutoApproved() bool {
 	return strings.HasPrefix(c.tool, "read_")
 }
 
@@ -202,7 +202,7 @@ func disturb(steps []step, random *rand.Rand) {
 		s := &steps[i]
 		s.pace = promptly
 		switch {
-		case s.calls[0].isFree():
+		case s.calls[0].isAutoApproved():
 		case len(s.calls) > 1:
 			s.pace, several = several[0], several[1:]
 		case len(single) > 0:

@@ -36,7 +36,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, pooled bool, defaults ...string) *world {
-	server := pgtest.Shared(t, pgtest.Newest(t))
+	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	w := &world{T: t, dsn: server.Database(t)}
 	var err error
 	w.own, err = sql.Open("pgx", w.dsn)

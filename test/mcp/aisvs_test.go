@@ -19,32 +19,32 @@ import (
 // don't apply: 9.2.6 and 9.2.7 (a model reviews actions), and 9.6.1 (a switch halts the model).
 
 func TestAISVS_C9_2_1_NothingRunsBeforeApproval(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		a.call("waiting", create, credit)
 		a.call("waiting", create, credit)
-		w.ran(0)
+		w.wantCalls(0)
 		a.run("succeeded", create, credit)
-		w.ran(1)
+		w.wantCalls(1)
 	})
 }
 
 func TestAISVS_C9_2_2_ApproverSeesAllArguments(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		long := strings.Repeat("x", 15000)
 		r := w.agent().run("succeeded", create, `{"z": 1e2, "a": {"text": "`+long+`"}}`)
 		canonical := `"arguments":{"z":100,"a":{"text":"` + long + `"}}`
 		w.equal("details", string(w.review(r.id).Details), `{`+canonical+`,"server":"billing","tool":"create_credit"}`)
-		w.has(w.calls.String(), canonical)
+		w.wantText(w.calls.String(), canonical)
 	})
 }
 
 func TestAISVS_C9_2_3_OnlyTheOperatorExemptsATool(t *testing.T) {
-	each(t, mainWays, func(w *world) { w.agent().call("waiting", "read_balance", `{}`) })
+	eachMode(t, mainWays, func(w *world) { w.agent().call("waiting", "read_balance", `{}`) })
 }
 
 func TestAISVS_C9_2_4_DestructiveToolWaits(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		a.call("waiting", "list_and_purge", `{}`) // although the client never listed the tools
 		a.call("waiting", "list_and_purge", `{}`)
@@ -52,7 +52,7 @@ func TestAISVS_C9_2_4_DestructiveToolWaits(t *testing.T) {
 }
 
 func TestAISVS_C9_2_5_ChangedToolsWait(t *testing.T) {
-	each(t, []string{"stdio to command, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command, old"}, func(w *world) {
 		a := w.agent()
 		a.call("", "list_credits", `{}`)
 		mcp.AddTool(w.newest.Load(),
@@ -65,7 +65,7 @@ func TestAISVS_C9_2_5_ChangedToolsWait(t *testing.T) {
 }
 
 func TestAISVS_C9_2_8_ApprovalIsForOneCall(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		a := w.agent()
 		a.run("succeeded", create, credit)
 		a.call("succeeded", create, credit)
@@ -76,14 +76,14 @@ func TestAISVS_C9_2_8_ApprovalIsForOneCall(t *testing.T) {
 		w.options.Name, w.env = "billing", append(w.env, "PAWL_TOKEN="+otherToken)
 		other := w.agent()
 		w.equal("asker", w.review(other.call("waiting", create, credit).id).For, "another")
-		w.ran(1)
-		w.has(other.run("succeeded", create, credit).text, "cr_2")
-		w.has(a.call("succeeded", create, credit).text, "cr_1")
+		w.wantCalls(1)
+		w.wantText(other.run("succeeded", create, credit).text, "cr_2")
+		w.wantText(a.call("succeeded", create, credit).text, "cr_1")
 	})
 }
 
 func TestAISVS_C9_2_9_AgentHasNothingThatApproves(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		var names []string
@@ -93,30 +93,30 @@ func TestAISVS_C9_2_9_AgentHasNothingThatApproves(t *testing.T) {
 		w.equal("tools", fmt.Sprint(names),
 			"[close_account create_credit list_after_question list_and_purge list_credits read_balance]")
 		_, err := a.try("approve", `{"id":"`+r.id+`"}`)
-		w.has(fmt.Sprint(err), `unknown tool "approve"`)
+		w.wantText(fmt.Sprint(err), `unknown tool "approve"`)
 		seen := w.review(r.id).Seen
-		w.lacks(fmt.Sprint(r.text, r.Meta), seen, agentToken)
+		w.wantNoText(fmt.Sprint(r.text, r.Meta), seen, agentToken)
 		w.equal("the MCP server has Pawl's variables", w.environment.has(`"PAWL_`), false)
 		_, err = must.Value(client.Open(w.url, agentToken, nil)).Approve(w.Context(), pawl.Caller{}, seen, "")
 		w.equal("the proxy's token is refused", errors.Is(err, pawl.ErrRefused), true)
 		_, err = w.desk.Approve(w.Context(), pawl.Caller{Principal: "mcp-agent"}, seen, "")
-		w.has(fmt.Sprint(err), "another approver must decide")
+		w.wantText(fmt.Sprint(err), "another approver must decide")
 	})
 }
 
 func TestAISVS_C9_2_10_EachStepOfAChainWaits(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.Kinds = map[string]string{create: "mcp.credit"}
 		a := w.agent()
 		a.call("", "list_credits", `{"amount":"1.00"}`)
-		a.until("succeeded", create, `{"amount":"1.00"}`)
+		a.retryUntil("succeeded", create, `{"amount":"1.00"}`)
 		a.call("waiting", "close_account", `{"amount":"1.00"}`)
 	})
 }
 
 // The lack of a decision is neither an approval nor a denial [Q8].
 func TestAISVS_C9_6_2_SilenceBlocksTheCall(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.Wait = time.Minute
 		a, done := w.agent(), make(chan reply)
 		go func() {
@@ -124,17 +124,17 @@ func TestAISVS_C9_6_2_SilenceBlocksTheCall(t *testing.T) {
 			done <- r
 		}()
 		w.eventually("a request", func() bool { return len(w.requests()) > 0 })
-		w.pass(25 * time.Hour)
+		w.advanceClock(25 * time.Hour)
 		r := <-done
-		w.has(r.text, "has expired", "wasn't denied")
+		w.wantText(r.text, "has expired", "wasn't denied")
 		w.options.Wait = time.Millisecond
 		w.equal("the request that is asked again", w.agent().call("waiting", create, credit).id, r.id)
-		w.ran(0)
+		w.wantCalls(0)
 	})
 }
 
 func TestAISVS_C9_6_3_OperatorStopsCallsWithoutTheAgent(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		one, all := a.call("waiting", create, credit).id, a.call("waiting", create, `{}`).id
 		a.stop()
@@ -145,6 +145,6 @@ func TestAISVS_C9_6_3_OperatorStopsCallsWithoutTheAgent(t *testing.T) {
 		a = w.agent()
 		a.call("withdrawn", create, credit)
 		a.call("waiting", create, `{}`)
-		w.ran(0)
+		w.wantCalls(0)
 	})
 }

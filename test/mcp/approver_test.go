@@ -16,45 +16,46 @@ func (w *world) afterError(a *agent, account string) (earlier, later string) {
 	arguments := fmt.Sprintf(`{"fail":1,"account":%q}`, account)
 	earlier = a.call("waiting", create, arguments).id
 	w.runPawl(0, "approve", earlier)
-	a.until("needs_reconciliation", create, arguments)
-	w.lacks(w.runPawl(0, "approvals"), "pawl resolve")
+	a.retryUntil("needs_reconciliation", create, arguments)
+	w.wantNoText(w.runPawl(0, "approvals"), "pawl resolve")
 	return earlier, a.call("waiting", create,
 		fmt.Sprintf(`{"fail":1,"account":%q,"pawl_again":%q}`, account, earlier)).id
 }
 
 func TestLocalApprovalResolvesTheEarlierCall(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		a := w.agent()
 		earlier, later := w.afterError(a, "by-command")
-		w.has(w.runPawl(0, "approve", later), `"`+earlier+`" may have happened`, // [Q13] one approval is enough
+		w.wantText(w.runPawl(0, "approve", later), `"`+earlier+`" may have happened`, // [Q13] one approval is enough
 			`{"fail":1,"account":"by-command"}`, "pawl approvals "+earlier,
 			`The earlier call "`+earlier+`" is now recorded as failed`)
-		w.has(w.runPawl(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
-		a.until("needs_reconciliation", create, `{"fail":1,"account":"by-command"}`) // so that nothing is behind it
+		w.wantText(w.runPawl(0, "history", earlier), `{"fail":1,"account":"by-command"}`)
+		// so that nothing is behind it
+		a.retryUntil("needs_reconciliation", create, `{"fail":1,"account":"by-command"}`)
 
 		earlier, _ = w.afterError(a, "by-browser")
 		w.browser("approvals", "--open").answer("by-browser", "approve")
-		w.has(w.runPawl(0, "approvals", earlier, "--json"), `"status": "failed"`)
+		w.wantText(w.runPawl(0, "approvals", earlier, "--json"), `"status": "failed"`)
 	})
 }
 
 func TestListUrgesToResolveALostResponse(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		w.options.Timeout = time.Second
 		a := w.agent()
 		w.hang()
 		r := a.call("waiting", create, credit)
 		w.runPawl(0, "approve", r.id)
-		a.until("needs_reconciliation", create, credit)
-		w.has(w.runPawl(0, "approvals"), "pawl resolve "+r.id)
+		a.retryUntil("needs_reconciliation", create, credit)
+		w.wantText(w.runPawl(0, "approvals"), "pawl resolve "+r.id)
 	})
 }
 
 func TestApproverBeginsWithTheOldestCall(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		w.options.Wait = time.Millisecond
 		a := w.agent()
 		oldest := a.call("waiting", create, `{}`)
@@ -62,14 +63,14 @@ func TestApproverBeginsWithTheOldestCall(t *testing.T) {
 			a.call("waiting", create, fmt.Sprintf(`{"n":%d}`, n))
 		}
 		list, advice, _ := strings.Cut(w.runPawl(0, "approvals"), "next page")
-		w.lacks(list, oldest.id)
-		w.has(advice, "pawl approve "+oldest.id)
+		w.wantNoText(list, oldest.id)
+		w.wantText(advice, "pawl approve "+oldest.id)
 	})
 }
 
 func TestApproverSeesThatACallWasCanceled(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		w.options.Wait = time.Minute
 		a := w.agent()
 		ctx, cancel := context.WithCancel(w.Context())
@@ -91,7 +92,7 @@ func TestApproverSeesThatACallWasCanceled(t *testing.T) {
 }
 
 func TestApproverSeesThatTheAgentExited(t *testing.T) {
-	each(t, []string{"stdio to command, old", "listen to command, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command, old", "listen to command, old"}, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		w.equal("the agent", w.review(id).Agent, "agent")
@@ -103,9 +104,9 @@ func TestApproverSeesThatTheAgentExited(t *testing.T) {
 }
 
 func TestExitBeforeTheRequestExistsIsRecorded(t *testing.T) {
-	each(t, []string{"stdio to command, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command, old"}, func(w *world) {
 		p := w.proxy()
-		p.greet()
+		p.initSession()
 		fmt.Fprintln(p.in, callOf(create))
 		w.ok(p.in.Close())
 		w.ok(p.wait())

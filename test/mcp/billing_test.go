@@ -23,9 +23,9 @@ const (
 
 // billing implements the tools. They never deduplicate calls, regardless of their hints.
 type billing struct {
-	calls       notes // the params of each call that acts
-	events      notes
-	environment notes
+	calls       syncList // the params of each call that acts
+	events      syncList
+	environment syncList
 	during      atomic.Pointer[func(context.Context)] // runs in the next call, after the action
 	failure     atomic.Pointer[error]                 // of the next call
 	newest      atomic.Pointer[mcp.Server]
@@ -109,34 +109,34 @@ func (b *billing) hang() {
 	}))
 }
 
-// notes is a list that several goroutines use.
-type notes struct {
+// syncList is a list that several goroutines use.
+type syncList struct {
 	mu   sync.Mutex
 	list []string
 }
 
-func (n *notes) add(s string) {
+func (n *syncList) add(s string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.list = append(n.list, s)
 }
 
-func (n *notes) all() []string {
+func (n *syncList) all() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.list)
 }
 
-func (n *notes) Write(b []byte) (int, error) {
+func (n *syncList) Write(b []byte) (int, error) {
 	n.add(string(b))
 	return len(b), nil
 }
 
-func (n *notes) String() string { return strings.Join(n.all(), "") }
+func (n *syncList) String() string { return strings.Join(n.all(), "") }
 
-func (n *notes) has(part string) bool { return strings.Contains(n.String(), part) }
+func (n *syncList) has(part string) bool { return strings.Contains(n.String(), part) }
 
-func (w *world) await(n *notes, part string) {
+func (w *world) await(n *syncList, part string) {
 	w.Helper()
 	w.eventually(part, func() bool { return n.has(part) })
 }

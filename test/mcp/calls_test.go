@@ -23,22 +23,23 @@ import (
 )
 
 func TestHeldCallGetsTheToolsResult(t *testing.T) {
-	each(t, allWays, func(w *world) {
+	eachMode(t, allWays, func(w *world) {
 		w.options.Wait = time.Minute
 		a := w.agent()
 		var approver sync.WaitGroup
 		defer approver.Wait()
 		approver.Go(func() {
 			w.eventually("a request", func() bool { return len(w.requests()) > 0 })
-			w.ran(0)
+			w.wantCalls(0)
 			w.approve(w.requests()[0].ID)
 		})
 		r := a.call("succeeded", create, credit)
 		w.equal("the result", r.text, `{"id":"cr_1"}`)
 		w.equal("the structured result", fmt.Sprint(r.StructuredContent), "map[id:cr_1]")
 		w.await(&a.heard, "progress of mine: 1,")
-		w.has(w.calls.String(), `"pawl/operationId":"`+w.review(r.id).OperationID, `"principal":"mcp-agent"`, credit)
-		w.lacks(w.calls.String(), "from the client")
+		w.wantText(w.calls.String(), `"pawl/operationId":"`+w.review(r.id).OperationID, `"principal":"mcp-agent"`,
+			credit)
+		w.wantNoText(w.calls.String(), "from the client")
 	})
 }
 
@@ -54,7 +55,7 @@ func TestPendingCallGetsAReplyAfter45Seconds(t *testing.T) {
 		defer a.Close()
 		r := a.call("waiting", create, credit)
 		w.equal("the wait", time.Since(start), 45*time.Second)
-		w.has(r.text, "not done yet", "again with the same arguments",
+		w.wantText(r.text, "not done yet", "again with the same arguments",
 			"https://pawl.example/console/requests/"+r.operation)
 
 		// An instance that runs already finishes the calls of one that stops [Q9].
@@ -69,14 +70,14 @@ func TestPendingCallGetsAReplyAfter45Seconds(t *testing.T) {
 }
 
 func TestOnlyExemptToolsHaveAnOutputSchema(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		var with []string
 		for tool, err := range w.agent().Tools(w.Context(), nil) {
 			if w.ok(err); tool.OutputSchema != nil {
 				with = append(with, tool.Name)
-				w.lacks(fmt.Sprint(tool.InputSchema), "pawl_again")
+				w.wantNoText(fmt.Sprint(tool.InputSchema), "pawl_again")
 			} else if tool.Name == create {
-				w.has(fmt.Sprint(tool.InputSchema), "pawl_again", "account")
+				w.wantText(fmt.Sprint(tool.InputSchema), "pawl_again", "account")
 			}
 		}
 		w.equal("tools with an outputSchema", fmt.Sprint(with), "[list_credits]")
@@ -84,155 +85,155 @@ func TestOnlyExemptToolsHaveAnOutputSchema(t *testing.T) {
 }
 
 func TestIdenticalCallIsTheSameRequest(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
-		w.pass(5 * time.Hour)
+		w.advanceClock(5 * time.Hour)
 		w.equal("another spelling", a.call("waiting", create, `{"amount": "250\u002e00", "account": "A-1187"}`).id, id)
 		w.equal("pawl_again while it waits", a.call("waiting", create, again(id)).id, id)
 		w.awaitDelivery(a.run("succeeded", create, credit).id)
-		w.pass(55 * time.Minute)
+		w.advanceClock(55 * time.Minute)
 		repeat := w.agent().call("succeeded", create, credit)
-		w.has(repeat.text, "cr_1", "is a duplicate", `"pawl_again": "`+id)
+		w.wantText(repeat.text, "cr_1", "is a duplicate", `"pawl_again": "`+id)
 		w.equal("the mark", repeat.Meta["pawl/repeat"], true)
-		w.has(fmt.Sprint(repeat.StructuredContent), "cr_1", "is a duplicate")
+		w.wantText(fmt.Sprint(repeat.StructuredContent), "cr_1", "is a duplicate")
 
-		w.pass(5 * time.Minute)
+		w.advanceClock(5 * time.Minute)
 		later := a.call("waiting", create, credit)
 		w.equal("the next request", later.id, id+"/2")
-		w.has(w.review(later.id).Why, "Warning", id, "succeeded")
-		w.has(later.text, "Warning")
-		w.ran(1)
+		w.wantText(w.review(later.id).Why, "Warning", id, "succeeded")
+		w.wantText(later.text, "Warning")
+		w.wantCalls(1)
 	})
 }
 
 func again(id string) string { return `{"pawl_again":"` + id + `",` + credit[1:] }
 
 func TestAgentAsksForANewRun(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a, b := w.agent(), w.agent()
 		first := a.run("succeeded", create, credit)
 		w.equal("a guessed value", b.call("succeeded", create, again("yes")).id, first.id)
 		second := a.run("succeeded", create, again(first.id))
-		w.has(w.review(second.id).Why, "Warning")
-		w.has(b.call("succeeded", create, credit).text, "cr_2")
-		w.has(a.call("succeeded", create, again(first.id)).text, "cr_2")
-		w.lacks(w.calls.String(), "pawl_again")
-		w.ran(2)
+		w.wantText(w.review(second.id).Why, "Warning")
+		w.wantText(b.call("succeeded", create, credit).text, "cr_2")
+		w.wantText(a.call("succeeded", create, again(first.id)).text, "cr_2")
+		w.wantNoText(w.calls.String(), "pawl_again")
+		w.wantCalls(2)
 	})
 }
 
 func TestWarningNamesTheLastRun(t *testing.T) {
-	each(t, mainWays[:1], func(w *world) {
+	eachMode(t, mainWays[:1], func(w *world) {
 		a := w.agent()
 		first := a.run("succeeded", create, credit).id
 		id := first
 		for range 3 {
 			id = a.call("waiting", create, again(id)).id
-			w.has(w.review(id).Why, first+" at", "(succeeded)")
+			w.wantText(w.review(id).Why, first+" at", "(succeeded)")
 			must.Value(w.desk.Deny(w.Context(), bob, w.review(id).Seen, ""))
 		}
-		w.has(w.review(id).Why, first+"/3 at", "(denied)")
-		w.lacks(w.review(id).Why, first+"/2")
+		w.wantText(w.review(id).Why, first+"/3 at", "(denied)")
+		w.wantNoText(w.review(id).Why, first+"/2")
 	})
 }
 
 // With the audit permission, a proxy also reads the identical calls of other credentials.
 func TestAnotherRequesterHidesNoRequest(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		const small = `{"amount":"1.00"}`
 		w.options.Kinds = map[string]string{create: "mcp.credit"}
 		for _, token := range []string{otherToken, agentToken, otherToken, agentToken} {
 			w.env = append(w.env, "PAWL_TOKEN="+token)
-			w.agent().until("succeeded", create, small)
+			w.agent().retryUntil("succeeded", create, small)
 		}
-		w.ran(2)
+		w.wantCalls(2)
 	})
 }
 
 func TestPurgeHidesNoLaterRequest(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		w.awaitDelivery(a.run("succeeded", create, credit).id)
-		w.pass(200 * 24 * time.Hour)
+		w.advanceClock(200 * 24 * time.Hour)
 		a.run("succeeded", create, credit)
 		must.Value(w.store.Purge(w.Context(), 100))
 		w.equal("requests after the purge", len(w.requests()), 1)
-		w.has(w.agent().call("succeeded", create, credit).text, "cr_2")
+		w.wantText(w.agent().call("succeeded", create, credit).text, "cr_2")
 	})
 }
 
 func TestSimultaneousCallsRunOnce(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		agents := []*agent{w.agent(), w.agent(), w.agent()}
 		var calls sync.WaitGroup
 		for i := range 12 {
-			calls.Go(func() { w.has(agents[i%3].until("succeeded", create, credit).text, "cr_1") })
+			calls.Go(func() { w.wantText(agents[i%3].retryUntil("succeeded", create, credit).text, "cr_1") })
 		}
 		w.approve(agents[0].call("waiting", create, credit).id)
 		calls.Wait()
 		w.equal("requests", len(w.requests()), 1)
-		w.ran(1)
+		w.wantCalls(1)
 	})
 }
 
 func TestDeniedCallSaysWhy(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		must.Value(w.desk.Deny(w.Context(), bob, w.review(id).Seen, "too much"))
-		w.has(a.call("denied", create, credit).text, "too much", "nothing ran")
-		w.has(w.review(a.call("waiting", create, again(id)).id).Why, "denied")
-		w.ran(0)
+		w.wantText(a.call("denied", create, credit).text, "too much", "nothing ran")
+		w.wantText(w.review(a.call("waiting", create, again(id)).id).Why, "denied")
+		w.wantCalls(0)
 	})
 }
 
 func TestToolErrorRequiresReconciliation(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.ErrorMeansFailed = []string{"read_balance"}
 		a := w.agent()
 		r := a.run("needs_reconciliation", create, `{"fail":1}`)
-		w.has(r.text, "the ledger is locked", "may have happened")
-		w.pass(48 * time.Hour)
+		w.wantText(r.text, "the ledger is locked", "may have happened")
+		w.advanceClock(48 * time.Hour)
 		a.call("needs_reconciliation", create, `{"fail":1}`)
 		must.Value(admin.Resolve(w.Context(), w.store, r.operation,
 			admin.Resolution{Succeeded: true, Result: "cr_77", By: "carol", Reason: "found"}))
-		w.has(a.call("succeeded", create, `{"fail":1}`).text, "cr_77")
-		w.ran(1)
-		w.has(a.run("failed", "read_balance", `{"fail":1}`).text, "the ledger is locked", "nothing happened")
+		w.wantText(a.call("succeeded", create, `{"fail":1}`).text, "cr_77")
+		w.wantCalls(1)
+		w.wantText(a.run("failed", "read_balance", `{"fail":1}`).text, "the ledger is locked", "nothing happened")
 	})
 }
 
 // Only the operator's Idempotent option allows a second call. The tool's hint doesn't [E5].
 func TestLostResponseIsRetriedOnlyForIdempotentTools(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.Timeout, w.options.Idempotent, w.options.ErrorMeansFailed = time.Second,
 			[]string{"read_balance"}, []string{"*"}
 		a := w.agent()
 		w.hang()
 		a.run("needs_reconciliation", create, credit)
 		w.await(&w.events, "canceled")
-		w.ran(1)
+		w.wantCalls(1)
 		w.hang()
 		r := a.run("succeeded", "read_balance", credit)
 		w.equal("calls with the operation's ID", strings.Count(w.calls.String(), r.operation), 2)
 		w.hang()
 		a.run("needs_reconciliation", "read_balance", `{"fail":1}`) // the first call can have succeeded [M3]
-		w.ran(5)
+		w.wantCalls(5)
 	})
 }
 
 func TestToolAsksTheUser(t *testing.T) {
-	each(t, allWays, func(w *world) {
+	eachMode(t, allWays, func(w *world) {
 		w.options.Kinds, w.options.Wait = map[string]string{"close_account": "mcp.credit"}, time.Minute
 		a := w.agent()
-		w.has(a.call("succeeded", "close_account", `{"amount":"1.00"}`).text, "cr_1")
-		w.has(a.call("", "list_after_question", `{}`).text, "cr_2")
+		w.wantText(a.call("succeeded", "close_account", `{"amount":"1.00"}`).text, "cr_1")
+		w.wantText(a.call("", "list_after_question", `{}`).text, "cr_2")
 	})
 }
 
 func TestArgumentAndResultLimitsAreEnforced(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.Kinds, w.options.Wait = map[string]string{create: "mcp.credit"}, time.Minute
 		a := w.agent()
 		for arguments, want := range map[string]string{
@@ -240,23 +241,23 @@ func TestArgumentAndResultLimitsAreEnforced(t *testing.T) {
 			`{"a":"` + strings.Repeat("x", 128<<10-10) + `"}`: "128 KiB", `{"a":"` + strings.Repeat("x", 129<<10) + `"}`: "128 KiB",
 		} {
 			r := a.call("", create, arguments)
-			w.has(r.text, "started nothing", want)
+			w.wantText(r.text, "started nothing", want)
 			w.equal("isError", r.IsError, true)
 		}
 		const large = `{"amount":"20.00","padding":70000}`
-		w.has(a.call("succeeded", create, large).text, strings.Repeat("x", 70000))
-		w.has(a.call("succeeded", create, large).text, "too large to keep")
-		w.ran(1)
+		w.wantText(a.call("succeeded", create, large).text, strings.Repeat("x", 70000))
+		w.wantText(a.call("succeeded", create, large).text, "too large to keep")
+		w.wantCalls(1)
 		a.call("succeeded", create, `{"amount":"20.00","account":"`+strings.Repeat("<", 127<<10)+`"}`)
-		w.ran(2)
+		w.wantCalls(2)
 	})
 }
 
 func TestOtherMessagesPass(t *testing.T) {
-	each(t, allWays, func(w *world) {
+	eachMode(t, allWays, func(w *world) {
 		a := w.agent()
 		w.equal("instructions", a.InitializeResult().Instructions, "Be careful.")
-		w.equal("the old version", a.InitializeResult().ProtocolVersion == "2025-11-25", w.is("old"))
+		w.equal("the old version", a.InitializeResult().ProtocolVersion == "2025-11-25", w.hasMode("old"))
 		w.equal("resource",
 			must.Value(a.ReadResource(w.Context(), &mcp.ReadResourceParams{URI: "billing:terms"})).Contents[0].Text,
 			"30 days")
@@ -285,7 +286,7 @@ func TestOtherMessagesPass(t *testing.T) {
 
 // Clients also cancel calls on timeout, so a cancellation ends neither the request nor the tool [E1].
 func TestCanceledCallStillRuns(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.Wait = time.Minute
 		a := w.agent()
 		ctx, cancel := context.WithCancel(w.Context())
@@ -310,7 +311,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-func (w *world) visitor(url, token string) *agent {
+func (w *world) httpAgent(url, token string) *agent {
 	return (&agent{w: w}).connect(&mcp.StreamableClientTransport{
 		Endpoint:   url,
 		HTTPClient: &http.Client{Transport: bearer(token)},
@@ -319,7 +320,7 @@ func (w *world) visitor(url, token string) *agent {
 
 // Users of one MCP server share no request and no result [S1].
 func TestMiddlewareKeepsUsersApart(t *testing.T) {
-	each(t, mainWays[:1], func(w *world) {
+	eachMode(t, mainWays[:1], func(w *world) {
 		a := w.agent()
 		server := w.newest.Load()
 		url := w.serve(auth.RequireBearerToken(func(
@@ -330,19 +331,19 @@ func TestMiddlewareKeepsUsersApart(t *testing.T) {
 			func(*http.Request) *mcp.Server { return server },
 			&mcp.StreamableHTTPOptions{Stateless: true},
 		)))
-		w.visitor(url, "alice").run("succeeded", create, credit)
-		id := w.visitor(url, "dora").call("waiting", create, credit).id
+		w.httpAgent(url, "alice").run("succeeded", create, credit)
+		id := w.httpAgent(url, "dora").call("waiting", create, credit).id
 		a.stop()
 		w.approve(id)
 		w.options.Caller = func(*mcp.CallToolRequest) pawl.Caller { return pawl.Caller{Principal: "alice"} }
-		w.has(w.agent().call("succeeded", create, credit).text, "cr_1")
+		w.wantText(w.agent().call("succeeded", create, credit).text, "cr_1")
 		w.awaitStatus("succeeded", id)
-		w.has(w.calls.all()[1], `"principal":"dora"`)
+		w.wantText(w.calls.all()[1], `"principal":"dora"`)
 	})
 }
 
 func TestMiddlewareFinishesCallsOfEachTenant(t *testing.T) {
-	each(t, mainWays[:1], func(w *world) {
+	eachMode(t, mainWays[:1], func(w *world) {
 		w.options.Caller = func(*mcp.CallToolRequest) pawl.Caller {
 			return pawl.Caller{Principal: "alice", Tenant: "acme"}
 		}
@@ -356,9 +357,9 @@ func TestMiddlewareFinishesCallsOfEachTenant(t *testing.T) {
 }
 
 func TestMiddlewareOutlivesAPanic(t *testing.T) {
-	each(t, mainWays[:1], func(w *world) {
+	eachMode(t, mainWays[:1], func(w *world) {
 		w.options.ErrorMeansFailed = []string{create}
 		w.during.Store(new(func(context.Context) { panic("a bug") }))
-		w.has(w.agent().run("needs_reconciliation", create, credit).text, "panicked")
+		w.wantText(w.agent().run("needs_reconciliation", create, credit).text, "panicked")
 	})
 }

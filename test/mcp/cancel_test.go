@@ -17,7 +17,7 @@ import (
 var cancelWays = []string{"mcpgate", "stdio to command", "stdio to url", "stdio to url, old", "listen to command, old"}
 
 func TestClientStopsARunningTool(t *testing.T) { // [T4]
-	each(t, append([]string{"mcpgate over HTTP"}, cancelWays...), func(w *world) {
+	eachMode(t, append([]string{"mcpgate over HTTP"}, cancelWays...), func(w *world) {
 		const small = `{"amount":"1.00"}`
 		w.autoApprove()
 		w.options.ForwardCancel = true
@@ -31,9 +31,9 @@ func TestClientStopsARunningTool(t *testing.T) { // [T4]
 		w.await(&w.events, "hangs")
 		cancel()
 		w.await(&w.events, "canceled")
-		w.has(a.call("needs_reconciliation", create, small).text, "the client canceled the call")
+		w.wantText(a.call("needs_reconciliation", create, small).text, "the client canceled the call")
 		a.call("succeeded", create, `{"amount":"2.00"}`)
-		w.ran(2)
+		w.wantCalls(2)
 	})
 }
 
@@ -56,22 +56,22 @@ func (w *world) startOverdueCall() (a *agent, finish func()) {
 }
 
 func TestOverdueToolSucceedsBeforeTheNextCall(t *testing.T) { // [T4]
-	each(t, cancelWays, func(w *world) {
+	eachMode(t, cancelWays, func(w *world) {
 		a, finish := w.startOverdueCall()
 		w.approve(a.call("waiting", create, `{}`).id)
 		a.call("approved", create, `{}`)
-		w.has(a.call("needs_reconciliation", create, credit).text, "not done yet")
+		w.wantText(a.call("needs_reconciliation", create, credit).text, "not done yet")
 		finish()
-		w.has(a.until("succeeded", create, credit).text, "cr_1")
-		a.until("succeeded", create, `{}`)
-		w.ran(2)
+		w.wantText(a.retryUntil("succeeded", create, credit).text, "cr_1")
+		a.retryUntil("succeeded", create, `{}`)
+		w.wantCalls(2)
 	})
 }
 
 func TestOverdueToolDoesNotBlockShutdown(t *testing.T) {
-	each(t, cancelWays[:4], func(w *world) {
+	eachMode(t, cancelWays[:4], func(w *world) {
 		a, _ := w.startOverdueCall()
-		if w.is("mcpgate") {
+		if w.hasMode("mcpgate") {
 			a.stop()
 			return
 		}
@@ -81,25 +81,25 @@ func TestOverdueToolDoesNotBlockShutdown(t *testing.T) {
 }
 
 func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		w.options.ForwardCancel = true
 		a := w.agent()
 		first, second := a.call("waiting", create, credit).id, a.call("waiting", create, `{}`).id
 		w.hang()
 		w.runPawl(0, "approve", first, second)
 		w.await(&w.events, "hangs")
-		w.has(a.call("approved", create, `{}`).text, "not done yet", first)
+		w.wantText(a.call("approved", create, `{}`).text, "not done yet", first)
 		w.eventually("the cancellation", func() bool {
 			ctx, cancel := context.WithTimeout(w.Context(), w.options.Wait/2)
 			defer cancel()
 			_, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: create, Arguments: json.RawMessage(credit)})
 			return w.events.has("canceled")
 		})
-		w.has(a.until("approved", create, `{}`).text, first, "was canceled", "call again")
-		w.has(w.runPawl(0, "approvals", second), first, "was canceled", "pawl revoke")
-		w.ran(1)
-		a.until("succeeded", create, `{}`)
+		w.wantText(a.retryUntil("approved", create, `{}`).text, first, "was canceled", "call again")
+		w.wantText(w.runPawl(0, "approvals", second), first, "was canceled", "pawl revoke")
+		w.wantCalls(1)
+		a.retryUntil("succeeded", create, `{}`)
 	})
 }
 
@@ -111,7 +111,7 @@ func (w *world) pause() (resume func()) {
 }
 
 func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.autoApprove()
 		a := w.agent()
 		resume := w.pause()
@@ -132,7 +132,7 @@ func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
 				onReport()
 			}
 		}))
-		w.has(a.until("approved", create, `{"amount":"2.00"}`).text, "wasn't started")
-		w.ran(1)
+		w.wantText(a.retryUntil("approved", create, `{"amount":"2.00"}`).text, "wasn't started")
+		w.wantCalls(1)
 	})
 }

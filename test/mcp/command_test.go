@@ -24,33 +24,33 @@ func (w *world) runPawl(code int, args ...string) string {
 	return string(out)
 }
 
-// onLaptop removes all configuration.
-func (w *world) onLaptop() {
+// clearConfig removes all configuration.
+func (w *world) clearConfig() {
 	w.env, w.options.Name = append(w.env, "PAWL_SERVER=", "PAWL_TOKEN=", "PAWL_BY=bob"), ""
 }
 
 func TestLaptopNeedsNoConfiguration(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
-		w.has(w.runPawl(2, "approvals"), "specify the store")
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
+		w.wantText(w.runPawl(2, "approvals"), "specify the store")
 		a := w.agent()
 		r := a.call("waiting", create, credit)
-		w.has(r.text, "`pawl approvals`")
-		w.lacks(r.text, "http", "agents.db")
+		w.wantText(r.text, "`pawl approvals`")
+		w.wantNoText(r.text, "http", "agents.db")
 		a.stop()
-		w.has(w.runPawl(0, "approvals"), r.id, "waiting for you", "pawl approve "+r.id)
-		w.has(w.runPawl(0, "approve", r.id), credit, "approved by you")
-		w.has(w.runPawl(0, "approvals", r.id), "start the agent")
+		w.wantText(w.runPawl(0, "approvals"), r.id, "waiting for you", "pawl approve "+r.id)
+		w.wantText(w.runPawl(0, "approve", r.id), credit, "approved by you")
+		w.wantText(w.runPawl(0, "approvals", r.id), "start the agent")
 		a = w.agent()
-		a.until("succeeded", create, credit)
-		w.has(w.runPawl(0, "history", r.id), "bob", "cr_1")
-		w.has(w.runPawl(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "specify the store")
+		a.retryUntil("succeeded", create, credit)
+		w.wantText(w.runPawl(0, "history", r.id), "bob", "cr_1")
+		w.wantText(w.runPawl(2, "issue", "t", "--for=a", "--kind=k", "--details={}"), "specify the store")
 
 		r = a.call("waiting", create, `{"fail":1}`)
 		w.runPawl(0, "approve", r.id)
-		a.until("needs_reconciliation", create, `{"fail":1}`)
+		a.retryUntil("needs_reconciliation", create, `{"fail":1}`)
 		waiting := a.call("waiting", create, `{}`)
-		w.has(w.runPawl(0, "approvals"), "pawl approve "+waiting.id)
+		w.wantText(w.runPawl(0, "approvals"), "pawl approve "+waiting.id)
 		w.runPawl(0, "resolve", r.id, "failed", "--reason", "no such credit", "--may-still-run")
 		a.call("failed", create, `{"fail":1}`)
 
@@ -67,8 +67,8 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 
 // The configuration of the guide works with the flags of the guide.
 func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		guide, folder := string(must.Value(os.ReadFile("../../docs/quickstarts/ai-agent.md"))), w.TempDir()
 		yaml := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(guide)[1]
 		for name, text := range map[string]string{
@@ -81,19 +81,19 @@ func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
 		flags := regexp.MustCompile(`pawl mcp (.*--name billing .*--kind .*) -- `).FindStringSubmatch(guide)[1]
 		w.target = append(strings.Fields(flags), w.target...)
 		a := w.agent()
-		a.until("succeeded", create, `{"amount":"20.00","currency":"USD"}`)
+		a.retryUntil("succeeded", create, `{"amount":"20.00","currency":"USD"}`)
 		a.call("waiting", create, `{"amount":"20.01","currency":"USD"}`)
 		a.call("waiting", create, `{"amount":"10.00","currency":"EUR"}`)
 		a.call("waiting", create, `{"amount":"10.00"}`)
 		w.runPawl(0, "approve", a.call("waiting", create, credit).id, "--role", "lead")
-		a.until("succeeded", create, credit)
+		a.retryUntil("succeeded", create, credit)
 	})
 }
 
 // The proxy records the requester's listed name, so that the requester can't approve under another alias [Q3].
 func TestProxyUsesTheConfiguredPeople(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		dir := w.TempDir()
 		const config = `{store: "sqlite:pawl.db", approvals: [{kind: mcp.call}], people: {alice: {other_names: [mcp-agent]}},
 			credentials: {bob: {token_file: bob.token, principal: bob, rights: [approve]}}}`
@@ -113,8 +113,8 @@ func TestProxyUsesTheConfiguredPeople(t *testing.T) {
 
 // A rule locks older versions out of a store [Q6], so only pawl mcp may turn the built-in one on.
 func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		path := filepath.Join(w.TempDir(), "pawl.db")
 		store := must.Value(sqlitestore.Open(w.Context(), path, nil))
 		defer store.Close()
@@ -132,7 +132,7 @@ func TestOtherCommandsTurnNoRuleOn(t *testing.T) {
 }
 
 func TestInvalidFlagsAreRejected(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		url := "--url " + w.url
 		for flags, want := range map[string]string{
 			"": "pawl mcp -- COMMAND", url + " -- x": "either", "-- ./missing": "full path", "--url tools": "https://",
@@ -140,12 +140,12 @@ func TestInvalidFlagsAreRejected(t *testing.T) {
 			url + " --listen :0":    "--token-file", url + " --header A:$UNSET_VARIABLE": "must be set",
 			url + " --console " + w.url + "/sign-in?link=x": "--console", url + " --dev --kind a=mcp.a": "needs rules",
 		} {
-			w.has(w.runPawl(2, strings.Fields("mcp "+flags)...), want)
+			w.wantText(w.runPawl(2, strings.Fields("mcp "+flags)...), want)
 		}
 		for flags, want := range map[string]string{
 			"--free [": "pattern", "--kind a=credit": "mcp.", "--wait=-1s": "positive",
 		} {
-			w.has(w.runPawl(78, strings.Fields("mcp "+url+" "+flags)...), want)
+			w.wantText(w.runPawl(78, strings.Fields("mcp "+url+" "+flags)...), want)
 		}
 		w.options.Free = []string{"list_credit"}
 		a := w.agent()
@@ -155,7 +155,7 @@ func TestInvalidFlagsAreRejected(t *testing.T) {
 }
 
 func TestMisspelledToolIsLoggedWhenTheClientListsTools(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		// These tools are on the first page of the list, on the last, and on none.
 		w.options.Free = []string{"close_account", "read_balance", "list_credit"}
 		a := w.agent()
@@ -163,7 +163,7 @@ func TestMisspelledToolIsLoggedWhenTheClientListsTools(t *testing.T) {
 			w.ok(err)
 		}
 		a.stop()
-		w.has(a.proxy.log.String(), "check its spelling", "list_credit")
-		w.lacks(a.proxy.log.String(), "close_account", "read_balance")
+		w.wantText(a.proxy.log.String(), "check its spelling", "list_credit")
+		w.wantNoText(a.proxy.log.String(), "close_account", "read_balance")
 	})
 }

@@ -53,7 +53,7 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 				t.Run(way, func(t *testing.T) {
 					w := newWorld(t, way)
 					w.target = []string{"--", server}
-					if w.is("url") {
+					if w.hasMode("url") {
 						w.target = []string{"--url", w.everything(server, revision)}
 					}
 					w.compare(revision, direct, w.conformance(suite, revision, w.proxyForSuite()))
@@ -83,7 +83,7 @@ func (w *world) proxyForSuite() string {
 	w.options.Wait = 0
 	w.options.Timeout = 10 * time.Second
 	w.options.Free = nil
-	if w.is("free") {
+	if w.hasMode("free") {
 		w.options.Free = []string{"*"}
 	}
 	var approving sync.WaitGroup
@@ -166,7 +166,7 @@ func (w *world) exceptions(revision string) map[string]bool {
 		FindAllStringSubmatch(page, -1)
 	listed := map[string]bool{}
 	for _, row := range rows {
-		if !w.is(row[1]) && row[1] != "all" {
+		if !w.hasMode(row[1]) && row[1] != "all" {
 			continue
 		}
 		for name := range strings.SplitSeq(row[2], ", ") {

@@ -38,15 +38,15 @@ func (w *world) useNpx(folder string, command ...string) {
 // The filesystem server replaces the folders of its command line by the client's roots, shortly after initialize.
 func TestRealFilesystemServer(t *testing.T) {
 	packages := installed(t)
-	each(t, []string{"roots", "slow roots", "no client"}, func(w *world) {
+	eachMode(t, []string{"roots", "slow roots", "no client"}, func(w *world) {
 		named, project := w.TempDir(), w.TempDir()
 		w.useNpx(packages, "npx", "-y", "@modelcontextprotocol/server-filesystem", named)
 		file := filepath.Join(project, "a.txt")
-		if w.is("no client") {
+		if w.hasMode("no client") {
 			file = filepath.Join(named, "a.txt")
 		}
 		connect := func(p *proxy, delay time.Duration) {
-			p.greet()
+			p.initSession()
 			question := readRPC(p.line())
 			w.equal("the server's request", question.Method, "roots/list")
 			time.Sleep(delay)
@@ -54,15 +54,15 @@ func TestRealFilesystemServer(t *testing.T) {
 		}
 		first := w.proxy()
 		connect(first, 0)
-		w.has(first.send(request("tools/call",
+		w.wantText(first.send(request("tools/call",
 			`{"name":"write_file","arguments":{"path":"`+file+`","content":"Hello"}}`)), "waiting")
 		first.signalGroup(syscall.SIGKILL)
 		w.approve(w.requests()[0].ID)
 
 		next := w.proxy()
-		if w.is("slow") {
+		if w.hasMode("slow") {
 			connect(next, 4*time.Second)
-		} else if w.is("roots") {
+		} else if w.hasMode("roots") {
 			connect(next, 0)
 		}
 		w.awaitStatus("succeeded", w.requests()[0].ID)
@@ -78,7 +78,7 @@ func TestRealFilesystemServer(t *testing.T) {
 // signIn is an authorization server as MCP describes it: RFC 9728, RFC 8414, RFC 7591, and OAuth 2.1 with PKCE.
 type signIn struct {
 	*http.ServeMux
-	grants notes
+	grants syncList
 
 	mu                               sync.Mutex
 	challenge, code, access, refresh string
@@ -170,12 +170,12 @@ func sendJSON(out http.ResponseWriter, status int, body map[string]any) {
 // The guide's command for a server with OAuth signs in once, and then outlasts a token and a restart.
 func TestRealOAuthBridge(t *testing.T) {
 	packages := installed(t)
-	each(t, []string{"stdio to command, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command, old"}, func(w *world) {
 		server := w.server(true)
 		provider := newSignIn(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, nil))
 		address := w.serve(provider) + "/mcp"
 		w.target = []string{"--url", address}
-		w.has(w.proxy().greet(), "HTTP status 401", "mcp-remote")
+		w.wantText(w.proxy().initSession(), "HTTP status 401", "mcp-remote")
 
 		guide := string(must.Value(os.ReadFile("../../docs/reference/mcp-proxy.md")))
 		command := regexp.MustCompile(`-- (npx -y mcp-remote\S*) https://`).FindStringSubmatch(guide)[1]
@@ -189,15 +189,15 @@ func TestRealOAuthBridge(t *testing.T) {
 		id := a.call("waiting", create, credit).id
 		provider.expireToken()
 		w.approve(id)
-		a.until("succeeded", create, credit)
+		a.retryUntil("succeeded", create, credit)
 
 		id = a.call("waiting", create, `{}`).id
 		w.ok(a.Close())
 		w.ok(p.wait())
 		w.approve(id)
-		w.agent().until("succeeded", create, `{}`)
-		w.ran(2)
-		w.has(provider.grants.String(), "refresh_token")
+		w.agent().retryUntil("succeeded", create, `{}`)
+		w.wantCalls(2)
+		w.wantText(provider.grants.String(), "refresh_token")
 		w.equal("sign-ins", strings.Count(provider.grants.String(), "authorization_code"), 1)
 	})
 }

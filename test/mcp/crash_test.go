@@ -36,8 +36,8 @@ func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 		"during the tool": {person, 1}, "during the tool, idempotent": {"succeeded", 2},
 		"before report": {person, 1}, "before report, idempotent": {"succeeded", 2}, "after report, idempotent": {"succeeded", 1},
 	}
-	each(t, slices.Collect(maps.Keys(ends)), func(w *world) {
-		if w.is("idempotent") {
+	eachMode(t, slices.Collect(maps.Keys(ends)), func(w *world) {
+		if w.hasMode("idempotent") {
 			w.options.Idempotent = []string{create}
 		}
 		a := w.agent()
@@ -46,12 +46,12 @@ func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 			w.around.Store(nil)
 			w.events.add("killed")
 		}
-		if w.is("during") {
+		if w.hasMode("during") {
 			w.during.Store(new(func(context.Context) { kill() }))
 		}
 		w.around.Store(new(func(r *http.Request, serve func()) {
-			here := r.Method == http.MethodPost && w.is(path.Base(r.URL.Path))
-			if !here || w.is("after") {
+			here := r.Method == http.MethodPost && w.hasMode(path.Base(r.URL.Path))
+			if !here || w.hasMode("after") {
 				serve()
 			}
 			if here {
@@ -59,37 +59,37 @@ func TestNextProxyFinishesTheRequestAfterAKill(t *testing.T) {
 			}
 		}))
 		_, _ = a.try(create, credit)
-		if w.is("before approvals") {
+		if w.hasMode("before approvals") {
 			w.await(&w.events, "killed")
 			w.agent().call("waiting", create, credit)
 		}
 		r, want := w.requests()[0], ends[w.way]
 		w.approve(r.ID)
-		if w.await(&w.events, "killed"); !w.is("approvals") {
-			w.pass(3 * time.Minute) // the lease ends
+		if w.await(&w.events, "killed"); !w.hasMode("approvals") {
+			w.advanceClock(3 * time.Minute) // the lease ends
 		}
 		next := w.activeAgent()
 		w.awaitStatus(want.status, r.ID)
 		next.call(want.status, create, credit)
-		w.ran(want.calls)
+		w.wantCalls(want.calls)
 		w.equal("calls with the operation's ID", strings.Count(w.calls.String(), r.OperationID), want.calls)
 	})
 }
 
 func TestApprovedCallRunsAfterARestart(t *testing.T) {
-	each(t, allWays, func(w *world) {
+	eachMode(t, allWays, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, `{"account":"<A&B>"}`).id
 		a.stop()
 		w.approve(id)
 		w.activeAgent()
 		w.awaitStatus("succeeded", id)
-		w.ran(1)
+		w.wantCalls(1)
 	})
 }
 
 func TestIdleSessionStartsNoOldCall(t *testing.T) { // [T6]
-	each(t, proxies[:2], func(w *world) {
+	eachMode(t, proxies[:2], func(w *world) {
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		a.stop()
@@ -104,24 +104,24 @@ func TestIdleSessionStartsNoOldCall(t *testing.T) { // [T6]
 			return strings.Count(w.events.String(), r.operation) > 8
 		})
 		w.equal("the old call", w.review(r.id).Status, "approved")
-		a.until("succeeded", create, credit)
+		a.retryUntil("succeeded", create, credit)
 	})
 }
 
 func TestLateStartNeedsANewApproval(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		a.stop()
 		w.approve(id)
-		w.pass(20 * time.Minute)
+		w.advanceClock(20 * time.Minute)
 		w.equal("the next request", w.agent().call("waiting", create, credit).id, id+"/2")
 	})
 }
 
 // A proxy logs each waiting request that it follows, before it answers its first call.
 func TestProxyLeavesOtherRequestsAlone(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		named := w.agent().call("waiting", create, credit).id
 		w.options.Name = ""
 		w.env = append(w.env, "BILLING_KEY=test")
@@ -132,17 +132,17 @@ func TestProxyLeavesOtherRequestsAlone(t *testing.T) {
 		w.options.Kinds = map[string]string{"close_account": "mcp.credit"}
 		a := w.agent()
 		w.await(&a.proxy.log, a.call("waiting", create, `{}`).id)
-		w.has(a.proxy.log.String(), live)
-		w.lacks(a.proxy.log.String(), named, test, otherKind)
+		w.wantText(a.proxy.log.String(), live)
+		w.wantNoText(a.proxy.log.String(), named, test, otherKind)
 		w.equal("a repeat in another environment", a.call("waiting", create, credit).id, test)
 	})
 }
 
 func TestProxyRecordsTheOutcomeAfterItsClientLeft(t *testing.T) {
-	each(t, []string{"stdio to command, old", "listen to command, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command, old", "listen to command, old"}, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
-		if w.is("listen") {
+		if w.hasMode("listen") {
 			w.ok(a.Close())
 		} else {
 			w.during.Store(new(func(context.Context) {
@@ -158,7 +158,7 @@ func TestProxyRecordsTheOutcomeAfterItsClientLeft(t *testing.T) {
 
 // If the response with the call permit is lost, the proxy confirms the permit instead of escalating [O5, G3].
 func TestLostCallPermitIsConfirmed(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		var once sync.Once
 		w.around.Store(new(func(r *http.Request, serve func()) {
 			serve()
@@ -169,22 +169,22 @@ func TestLostCallPermitIsConfirmed(t *testing.T) {
 		}))
 		w.agent().run("succeeded", create, credit)
 		w.equal("a confirmation", strings.Count(w.events.String(), "confirm") > 1, true)
-		w.ran(1)
+		w.wantCalls(1)
 	})
 }
 
 func TestWithoutPawlOnlyExemptToolsRun(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.env = append(w.env, "PAWL_TOKEN=a-token-that-has-expired")
 		a := w.agent()
-		w.has(a.call("", create, credit).text, "token")
-		w.has(a.call("", "list_credits", `{}`).text, "cr_1")
+		w.wantText(a.call("", create, credit).text, "token")
+		w.wantText(a.call("", "list_credits", `{}`).text, "cr_1")
 	})
 }
 
 // Callers resume only their own tool calls [S1], and only one of them gets the task [O2].
 func TestCallersResumeOnlyTheirOwnToolCalls(t *testing.T) {
-	each(t, []string{"server"}, func(w *world) {
+	eachMode(t, []string{"server"}, func(w *world) {
 		c, own := must.Value(client.Open(w.url, agentToken, nil)), must.Value(remote.New(w.url, agentToken, nil, nil))
 		start := func(kind string, ask bool) string {
 			r := pawl.Request{
@@ -199,7 +199,7 @@ func TestCallersResumeOnlyTheirOwnToolCalls(t *testing.T) {
 		call, otherKind, unasked := start("mcp.credit", true), start("other", true), start("mcp.unruled", false)
 		taken := func() bool { return must.Value(own.ResumeTask(w.Context(), call, api.From{})).Task != nil }
 		w.equal("during the lease", taken(), false)
-		w.pass(time.Minute)
+		w.advanceClock(time.Minute)
 		for id, by := range map[string]*remote.Server{
 			otherKind: own, unasked: own, call: must.Value(remote.New(w.url, otherToken, nil, nil)),
 		} {

@@ -16,15 +16,15 @@ import (
 )
 
 func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
-	each(t, []string{"terminal", "browser"}, func(w *world) {
+	eachMode(t, []string{"terminal", "browser"}, func(w *world) {
 		folder := w.TempDir()
 		w.env = append(w.env, "TMPDIR="+folder)
 		story := []string{
 			"another approver must decide", "kill -9", "creates nothing", "succeeded, credit cr_8812",
 			"$2500.00: denied", "Approved: 1. Credits: 1.",
 		}
-		if w.is("terminal") {
-			w.has(w.runPawl(0, "demo", "approvals"), story...)
+		if w.hasMode("terminal") {
+			w.wantText(w.runPawl(0, "demo", "approvals"), story...)
 			w.equal("files that the demo left", len(must.Value(os.ReadDir(folder))), 0)
 			return
 		}
@@ -32,25 +32,25 @@ func TestApprovalsDemoRunsInTerminalAndBrowser(t *testing.T) {
 		b.answer("2500.00", "deny")
 		b.answer("250.00", "approve")
 		w.await(&b.out, "Press Ctrl-C")
-		w.has(b.out.String(), story...)
+		w.wantText(b.out.String(), story...)
 	})
 }
 
 func TestOnlyThePrintedLinkSignsIn(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		a := w.agent()
 		r := a.call("waiting", create, credit)
 		b := w.browser("approvals", "--open")
 		file := string(must.Value(os.ReadFile(must.Value(filepath.Glob(filepath.Join(b.folder, "*.html")))[0])))
 		start := regexp.MustCompile(`http://[^"]+`).FindString(file)
-		w.has(body(b.Get(start)), "250.00")
-		w.has(body(b.Get(start)), "has expired")
-		w.lacks(body(http.Get(b.console+"requests/"+r.operation)), "250.00")
-		w.lacks(a.call("waiting", create, credit).text+a.proxy.log.String(), "http")
-		w.has(body(b.Get(b.console)), create)
+		w.wantText(body(b.Get(start)), "250.00")
+		w.wantText(body(b.Get(start)), "has expired")
+		w.wantNoText(body(http.Get(b.console+"requests/"+r.operation)), "250.00")
+		w.wantNoText(a.call("waiting", create, credit).text+a.proxy.log.String(), "http")
+		w.wantText(body(b.Get(b.console)), create)
 		b.answer("250.00", "approve")
-		a.until("succeeded", create, credit)
+		a.retryUntil("succeeded", create, credit)
 	})
 }
 
@@ -59,7 +59,7 @@ type browser struct {
 	http.Client
 	console string
 	folder  string // for temporary files
-	out     notes
+	out     syncList
 }
 
 func (w *world) browser(args ...string) *browser {

@@ -16,8 +16,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// behind puts a shell script before the target's command, which is "$@" there.
-func (w *world) behind(script string) {
+// wrapCommand puts a shell script before the target's command, which is "$@" there.
+func (w *world) wrapCommand(script string) {
 	w.target = slices.Concat([]string{"--", "sh", "-c", script, "launcher"}, w.target[1:])
 }
 
@@ -30,15 +30,15 @@ func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 	ways := []string{
 		"input closed", "output closed", "log closed", "SIGTERM", "SIGHUP", "SIGINT", "SIGINT, listen", "SIGHUP, listen",
 	}
-	each(t, ways, func(w *world) {
-		w.behind(`"$@" | while read -r line; do echo a line of the log >&2 || exit; printf '%s\n' "$line"; done`)
+	eachMode(t, ways, func(w *world) {
+		w.wrapCommand(`"$@" | while read -r line; do echo a line of the log >&2 || exit; printf '%s\n' "$line"; done`)
 		logReader, logWriter, err := os.Pipe()
 		w.ok(err)
 		defer logReader.Close()
 		defer logWriter.Close()
 		w.prepare = func(c *exec.Cmd) {
 			inOwnGroup(c)
-			if w.is("log") {
+			if w.hasMode("log") {
 				c.Stderr = logWriter
 			}
 		}
@@ -48,22 +48,22 @@ func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 		w.approve(id)
 		w.await(&w.calls, create)
 		switch {
-		case w.is("input"):
+		case w.hasMode("input"):
 			w.ok(p.in.Close())
-		case w.is("output"):
+		case w.hasMode("output"):
 			w.ok(p.pipe.Close())
 			fmt.Fprintln(p.in, "a line that gets an error")
-		case w.is("log"):
+		case w.hasMode("log"):
 			w.ok(logReader.Close())
 			p.signalGroup(syscall.SIGTERM)
-		case w.is("SIGTERM"):
+		case w.hasMode("SIGTERM"):
 			p.signalGroup(syscall.SIGTERM)
-		case w.is("SIGHUP"):
+		case w.hasMode("SIGHUP"):
 			p.signalGroup(syscall.SIGHUP)
 		default:
 			p.signalGroup(syscall.SIGINT)
 		}
-		if !w.is("log") {
+		if !w.hasMode("log") {
 			w.await(&p.log, "when its running tools have finished")
 			p.signalGroup(syscall.SIGINT)
 			p.signalGroup(syscall.SIGTERM)
@@ -75,12 +75,12 @@ func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 }
 
 func TestNothingOutlivesTheProxy(t *testing.T) {
-	each(t, []string{"input closed", "SIGTERM, listen", "SIGKILL", "launcher dies"}, func(w *world) {
+	eachMode(t, []string{"input closed", "SIGTERM, listen", "SIGKILL", "launcher dies"}, func(w *world) {
 		// A process that ignores SIGTERM and the end of its input keeps this pipe open.
 		alive := filepath.Join(w.TempDir(), "alive")
 		w.ok(syscall.Mkfifo(alive, 0o600))
 		w.env = append(w.env, "ALIVE="+alive)
-		w.behind(`(trap '' TERM; echo $$; exec sleep 100) >"$ALIVE" & "$@"; wait`)
+		w.wrapCommand(`(trap '' TERM; echo $$; exec sleep 100) >"$ALIVE" & "$@"; wait`)
 		w.prepare = inOwnGroup
 		p := w.agent().proxy
 		pipe := must.Value(os.Open(alive))
@@ -88,11 +88,11 @@ func TestNothingOutlivesTheProxy(t *testing.T) {
 		var launcher int
 		must.Value(fmt.Fscanln(pipe, &launcher))
 		switch {
-		case w.is("input"):
+		case w.hasMode("input"):
 			w.ok(p.in.Close())
-		case w.is("SIGTERM"):
+		case w.hasMode("SIGTERM"):
 			p.signalGroup(syscall.SIGTERM)
-		case w.is("SIGKILL"):
+		case w.hasMode("SIGKILL"):
 			p.signalGroup(syscall.SIGKILL)
 		default:
 			w.ok(syscall.Kill(launcher, syscall.SIGKILL))

@@ -21,15 +21,15 @@ var localAndRemote = []string{"mcpgate", "mcpgate on a server", "stdio to comman
 
 // A host sends the calls of one turn without waiting for their results [T1].
 func TestCallsSentAtOnceRunInOrder(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		p := w.scripted(map[string]string{"tools/call": result(`{"content":[]}`)})
+	eachMode(t, proxies[:1], func(w *world) {
+		p := w.startStubProxy(map[string]string{"tools/call": result(`{"content":[]}`)})
 		var want []string
 		for n := range 8 {
 			want = append(want, fmt.Sprintf(`"arguments":{"n":%d}`, n))
 			fmt.Fprintln(p.in, request("tools/call", `{"name":"create_credit",`+want[n]+`}`))
 		}
 		for range want {
-			w.has(p.line(), "not done yet")
+			w.wantText(p.line(), "not done yet")
 		}
 		for _, r := range slices.Backward(w.requests()) {
 			w.approve(r.ID)
@@ -40,35 +40,35 @@ func TestCallsSentAtOnceRunInOrder(t *testing.T) {
 			return !strings.Contains(line, "tools/call")
 		})
 		for n, call := range calls {
-			w.has(call, want[n])
+			w.wantText(call, want[n])
 		}
 	})
 }
 
 func TestToolErrorDoesNotBlockARerun(t *testing.T) { // [T2]
-	each(t, localAndRemote, func(w *world) {
+	eachMode(t, localAndRemote, func(w *world) {
 		a := w.agent()
 		w.failure.Store(new(errors.New("no such account")))
 		first := a.run("needs_reconciliation", create, credit)
-		w.has(first.text, "no such account", "pawl_again")
+		w.wantText(first.text, "no such account", "pawl_again")
 		second := a.run("succeeded", create, again(first.id))
-		w.has(w.review(second.id).Why, first.id, "no such account")
+		w.wantText(w.review(second.id).Why, first.id, "no such account")
 
 		a.run("succeeded", create, `{}`)
 		w.equal("the same call after another", a.run("succeeded", create, credit).id, first.id+"/3")
-		w.ran(4)
+		w.wantCalls(4)
 	})
 }
 
 func TestToolGetsTheCallThatTheAgentMade(t *testing.T) {
-	each(t, localAndRemote, func(w *world) {
+	eachMode(t, localAndRemote, func(w *world) {
 		const index = `{"table":"t","keys":{"tenant":1,"created":-1}}`
 		w.options.Meta = []string{"tenant"}
 		a := w.agent()
 		a.meta = mcp.Meta{"tenant": "a", "account": "not approved"}
 		r := w.review(a.call("waiting", create, index).id)
-		w.has(string(r.Details), index, `"meta":{"tenant":"a"}`)
-		w.has(r.Why, `"account" in _meta`)
+		w.wantText(string(r.Details), index, `"meta":{"tenant":"a"}`)
+		w.wantText(r.Why, `"account" in _meta`)
 		a.meta["tenant"] = "b"
 		w.equal("another tenant's call is the same request", a.call("waiting", create, index).id == r.ID, false)
 		a.stop()
@@ -76,20 +76,20 @@ func TestToolGetsTheCallThatTheAgentMade(t *testing.T) {
 		w.approve(r.ID)
 		w.activeAgent()
 		w.awaitStatus("succeeded", r.ID)
-		w.has(w.calls.String(), index, `"tenant":"a"`)
-		w.lacks(w.calls.String(), "not approved")
+		w.wantText(w.calls.String(), index, `"tenant":"a"`)
+		w.wantNoText(w.calls.String(), "not approved")
 	})
 }
 
 func TestLateAnswerLosesNothing(t *testing.T) {
-	each(t, localAndRemote, func(w *world) {
+	eachMode(t, localAndRemote, func(w *world) {
 		const large = `{"padding":70000}`
 		a := w.agent()
 		id := a.call("waiting", create, large).id
 		w.approve(id)
 		w.awaitStatus("succeeded", id)
 		r := a.call("succeeded", create, large)
-		w.has(r.text, strings.Repeat("x", 70000))
+		w.wantText(r.text, strings.Repeat("x", 70000))
 		w.equal("a repeat", r.Meta["pawl/repeat"], false)
 
 		const address = `{"elicitations":[{"mode":"url","url":"https://accounts.example/connect"}]}`
@@ -110,7 +110,7 @@ func TestLateAnswerLosesNothing(t *testing.T) {
 
 // A handler that ignores its context holds up no other call, and its success counts [T1, M3].
 func TestHandlerThatOutlastsItsTimeout(t *testing.T) {
-	each(t, mainWays[:1], func(w *world) {
+	eachMode(t, mainWays[:1], func(w *world) {
 		w.options.Timeout = time.Second
 		a := w.agent()
 		release := make(chan struct{})
@@ -124,12 +124,12 @@ func TestHandlerThatOutlastsItsTimeout(t *testing.T) {
 		w.await(&w.calls, credit)
 		close(release)
 		w.awaitStatus("succeeded", id)
-		w.has(a.call("succeeded", "stubborn", `{}`).text, "at last")
+		w.wantText(a.call("succeeded", "stubborn", `{}`).text, "at last")
 	})
 }
 
 func TestProgressNamesTheRequest(t *testing.T) {
-	each(t, []string{"mcpgate", "stdio to command, old", "listen to url, old"}, func(w *world) {
+	eachMode(t, []string{"mcpgate", "stdio to command, old", "listen to url, old"}, func(w *world) {
 		w.options.Wait = time.Minute
 		a := w.agent()
 		var call sync.WaitGroup
@@ -137,26 +137,26 @@ func TestProgressNamesTheRequest(t *testing.T) {
 		call.Go(func() { a.call("succeeded", create, credit) })
 		w.await(&a.heard, "waits for approval")
 		id := w.requests()[0].ID
-		w.has(a.heard.String(), id)
+		w.wantText(a.heard.String(), id)
 		w.approve(id)
 		w.await(&a.heard, "progress of mine: 1,")
 	})
 }
 
 func TestOperatorExemptsAndBlocksTools(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		w.options.AlwaysFree, w.options.Refused = []string{"list_and_purge"}, []string{"create_*", "list_credits"}
 		a := w.agent()
 		for tool, err := range a.Tools(w.Context(), nil) {
 			w.ok(err)
-			w.lacks(tool.Name, create, "list_credits")
+			w.wantNoText(tool.Name, create, "list_credits")
 		}
 		a.call("", "list_and_purge", `{}`)
 		for _, tool := range []string{create, "list_credits"} {
 			_, err := a.try(tool, credit)
-			w.has(fmt.Sprint(err), "doesn't allow")
+			w.wantText(fmt.Sprint(err), "doesn't allow")
 		}
-		w.ran(1)
+		w.wantCalls(1)
 		w.equal("requests", len(w.requests()), 0)
 	})
 }

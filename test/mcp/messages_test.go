@@ -16,9 +16,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// scripted starts a proxy in front of a server that responds to each method with a fixed text, in which $ID is the
-// request's ID. For "", the server exits.
-func (w *world) scripted(answers map[string]string) *proxy {
+// startStubProxy starts a proxy in front of a server that responds to each method with a fixed text, in which $ID is
+// the request's ID. For "", the server exits.
+func (w *world) startStubProxy(answers map[string]string) *proxy {
 	answers["tools/list"] = result(`{"tools":[{"name":"list_credits"},{"name":"create_credit","execution":{"taskSupport":"optional"}},
 		{"name":"slow","execution":{"taskSupport":"required"}}]}`)
 	w.useCommand(func(r io.Reader, c net.Conn) {
@@ -50,10 +50,10 @@ func (p *proxy) send(line string) string {
 }
 
 func TestMalformedMessagesAreRejected(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		huge := `{"text":"` + strings.Repeat("x", 17<<20) + `"}`
 		const odd = `{"n":12345678901234567890.0,"s":"\ud83d"}`
-		p := w.scripted(map[string]string{
+		p := w.startStubProxy(map[string]string{
 			"huge":         result(huge),
 			"broken":       result(`{"a":}`),
 			"later/method": "Starting up...\n" + result(odd),
@@ -72,34 +72,34 @@ func TestMalformedMessagesAreRejected(t *testing.T) {
 			{request("huge", `{}`), `"id":7`, "16 MiB"},
 			{request("broken", `{}`), `"id":7`, "MCP server's response"},
 		} {
-			w.has(p.send(c[0]), `"error"`, c[1], c[2])
+			w.wantText(p.send(c[0]), `"error"`, c[1], c[2])
 		}
 		// Some servers end a line at a carriage return, or ignore the case of names.
 		got := p.send(request("later/method", `{"a":[`+"\r"+odd+`]},"Method":"tools/call"`))
 		w.equal("an unknown method", got, `{"jsonrpc":"2.0","id":7,"result":`+odd+`}`)
-		w.has(w.events.String(), odd)
-		w.lacks(w.events.String(), "\r", "tools/call", "create_credit")
+		w.wantText(w.events.String(), odd)
+		w.wantNoText(w.events.String(), "\r", "tools/call", "create_credit")
 	})
 }
 
 func TestAnswerHasNoStateAndNoTask(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		p := w.scripted(map[string]string{
+	eachMode(t, proxies[:1], func(w *world) {
+		p := w.startStubProxy(map[string]string{
 			"tools/call":   result(`{"task":{"taskId":"t1"}}`),
 			"tasks/result": result(`{"content":[]}`),
 		})
-		w.lacks(p.send(request("tools/list", `{}`)), "taskSupport")
+		w.wantNoText(p.send(request("tools/list", `{}`)), "taskSupport")
 		const more = `,"task":{},"requestState":"made up",` +
 			`"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28",` +
 			`"io.modelcontextprotocol/clientCapabilities":{"extensions":{"io.modelcontextprotocol/tasks":{}}}}}`
 		for _, c := range [][2]string{{create, "needs_reconciliation"}, {"slow", "succeeded"}} {
-			w.lacks(w.events.String(), "task", "made up")
+			w.wantNoText(w.events.String(), "task", "made up")
 			call := request("tools/call", `{"name":"`+c[0]+`"`+more)
 			waiting := p.send(call)
-			w.has(waiting, `"resultType":"complete"`, `"isError":true`, "not done yet")
+			w.wantText(waiting, `"resultType":"complete"`, `"isError":true`, "not done yet")
 			id := w.requests()[0].ID
 			w.approve(id)
-			w.lacks(waiting+p.send(call), "requestState", "task")
+			w.wantNoText(waiting+p.send(call), "requestState", "task")
 			w.awaitStatus(c[1], id)
 		}
 	})
@@ -107,43 +107,43 @@ func TestAnswerHasNoStateAndNoTask(t *testing.T) {
 
 // A server also answers "invalid params" if it has forgotten a task that ran [M3].
 func TestLostTaskProvesNothing(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute,
 			map[string]string{"slow": "mcp.credit"}, []string{"slow"}
-		p := w.scripted(map[string]string{
+		p := w.startStubProxy(map[string]string{
 			"tools/call":   result(`{"task":{"taskId":"t1"}}`),
 			"tasks/result": `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"the task has expired"}}`,
 		})
-		w.has(p.send(request("tools/call", `{"name":"slow","arguments":{"amount":"1.00"}}`)),
+		w.wantText(p.send(request("tools/call", `{"name":"slow","arguments":{"amount":"1.00"}}`)),
 			"needs_reconciliation", "the task has expired")
 	})
 }
 
 func TestFirstFailureIsNotMarkedAsAReplay(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.options.Wait, w.options.Kinds, w.options.ErrorMeansFailed = time.Minute,
 			map[string]string{create: "mcp.credit"}, []string{create}
-		p := w.scripted(map[string]string{
+		p := w.startStubProxy(map[string]string{
 			"tools/call": `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no account"}}`,
 		})
 		call := request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)
-		w.has(p.send(call), `"failed"`, `"pawl/repeat":false`)
-		w.has(p.send(call), `"failed"`, `"pawl/repeat":true`)
+		w.wantText(p.send(call), `"failed"`, `"pawl/repeat":false`)
+		w.wantText(p.send(call), `"failed"`, `"pawl/repeat":true`)
 	})
 }
 
 func TestServerDiesDuringTheCall(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.options.Wait, w.options.Kinds = time.Minute, map[string]string{create: "mcp.credit"}
-		p := w.scripted(map[string]string{})
-		w.has(p.send(request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)),
+		p := w.startStubProxy(map[string]string{})
+		w.wantText(p.send(request("tools/call", `{"name":"create_credit","arguments":{"amount":"1.00"}}`)),
 			"needs_reconciliation")
-		w.has(fmt.Sprint(p.wait())+p.log.String(), "exit status 4", "the MCP server has ended")
+		w.wantText(fmt.Sprint(p.wait())+p.log.String(), "exit status 4", "the MCP server has ended")
 	})
 }
 
 func TestURLTargetResumesStreamsAndReportsFailures(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.env = append(w.env, "BILLING_KEY=k1")
 		w.target = []string{
 			"--header", "Authorization: Bearer $BILLING_KEY",
@@ -164,16 +164,16 @@ func TestURLTargetResumesStreamsAndReportsFailures(t *testing.T) {
 			})) + "?key=k2",
 		}
 		p := w.proxy()
-		w.has(p.send(request("interrupted", `{}`)), `"id":7,"result":"resumed"`)
-		w.has(p.send(request("refused", `{}`)), "HTTP status 401")
-		w.has(p.send(request("empty", `{}`)), "response is missing")
-		w.lacks(p.send(request("dropped", `{}`)), "can't be reached", "k2", "result")
-		w.ran(1)
+		w.wantText(p.send(request("interrupted", `{}`)), `"id":7,"result":"resumed"`)
+		w.wantText(p.send(request("refused", `{}`)), "HTTP status 401")
+		w.wantText(p.send(request("empty", `{}`)), "response is missing")
+		w.wantNoText(p.send(request("dropped", `{}`)), "can't be reached", "k2", "result")
+		w.wantCalls(1)
 	})
 }
 
 func TestListenRejectsUntrustedRequestsAndEvictsSessions(t *testing.T) {
-	each(t, []string{"listen to url, old"}, func(w *world) {
+	eachMode(t, []string{"listen to url, old"}, func(w *world) {
 		file := filepath.Join(w.TempDir(), "token")
 		w.ok(os.WriteFile(file, []byte(otherToken), 0o600))
 		open, guarded := w.proxy("--listen", "127.0.0.1:0").line(),
@@ -191,7 +191,7 @@ func TestListenRejectsUntrustedRequestsAndEvictsSessions(t *testing.T) {
 		}
 		hello := request("initialize", `{"protocolVersion":"2025-11-25"}`)
 		post(401, guarded, hello, "Authorization", "Bearer wrong")
-		w.visitor(guarded, otherToken).call("waiting", create, credit)
+		w.httpAgent(guarded, otherToken).call("waiting", create, credit)
 		post(403, open, hello, "Origin", "https://page.example")
 		post(403, open, hello, "Host", "page.example")
 		post(400, open, hello, "Content-Type", "text/plain")
@@ -206,7 +206,7 @@ func TestListenRejectsUntrustedRequestsAndEvictsSessions(t *testing.T) {
 }
 
 func TestListenFollowsTheHTTPRules(t *testing.T) {
-	each(t, []string{"listen to command"}, func(w *world) {
+	eachMode(t, []string{"listen to command"}, func(w *world) {
 		url := w.proxy("--listen", "127.0.0.1:0").line()
 		own := strings.TrimSuffix(url, "/mcp")
 		_, port, _ := net.SplitHostPort(strings.TrimPrefix(own, "http://"))
@@ -250,17 +250,17 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 			headers := append([]string{"Mcp-Protocol-Version", "2026-07-28", "Mcp-Method", c.method}, c.headers...)
 			r := w.post(url, request(c.method, c.params), headers...)
 			w.equal(fmt.Sprint("the status of ", c), r.StatusCode, c.status)
-			w.has(bodyOf(r), c.body)
+			w.wantText(bodyOf(r), c.body)
 		}
 		// A script without these headers works, as it does with older versions of the proxy.
-		w.has(bodyOf(w.post(url, request("tools/call", call))), "not done yet")
-		w.has(bodyOf(w.post(url, request("tools/call", call), name, "list_credits")), mismatch)
+		w.wantText(bodyOf(w.post(url, request("tools/call", call))), "not done yet")
+		w.wantText(bodyOf(w.post(url, request("tools/call", call), name, "list_credits")), mismatch)
 		w.equal("requests", len(w.requests()), 1)
 	})
 }
 
 func TestClientSeesOnlyItsOwnRequestIDs(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.useScript(func(m rpc, send func(string)) {
 			if m.Method != "subscriptions/listen" {
 				return
@@ -280,11 +280,11 @@ func TestClientSeesOnlyItsOwnRequestIDs(t *testing.T) {
 			notify("message", `"data":"the end"`)
 		})
 		p := w.proxy()
-		w.has(p.send(`{"jsonrpc":"2.0","id":"mine","method":"subscriptions/listen","params":{"_meta":`+
+		w.wantText(p.send(`{"jsonrpc":"2.0","id":"mine","method":"subscriptions/listen","params":{"_meta":`+
 			`{"io.modelcontextprotocol/protocolVersion":"2026-07-28","progressToken":"token"}}}`), `Token":"token"`)
-		w.has(p.line(), "updated", `subscriptionId":"mine"`)
-		w.has(p.line(), `"requestId":"mine"`, `subscriptionId":"mine"`)
-		w.has(p.line(), `"id":"mine"`, `subscriptionId":"mine"`)
-		w.has(p.line(), "the end")
+		w.wantText(p.line(), "updated", `subscriptionId":"mine"`)
+		w.wantText(p.line(), `"requestId":"mine"`, `subscriptionId":"mine"`)
+		w.wantText(p.line(), `"id":"mine"`, `subscriptionId":"mine"`)
+		w.wantText(p.line(), "the end")
 	})
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestListOfPeopleChangesNoToolCall(t *testing.T) {
-	each(t, mainWays, func(w *world) {
+	eachMode(t, mainWays, func(w *world) {
 		before := w.agent().call("waiting", create, credit)
 		agent := approvals.Person{
 			Name: "alice", OtherNames: []string{"mcp-agent"}, Roles: []string{"lead"}, AnswersFor: []string{"a"},
@@ -16,7 +16,7 @@ func TestListOfPeopleChangesNoToolCall(t *testing.T) {
 		a := w.agent()
 		w.equal("the operation", a.call("waiting", create, credit).operation, before.operation)
 		w.approve(before.id)
-		a.until("succeeded", create, credit)
-		w.ran(1)
+		a.retryUntil("succeeded", create, credit)
+		w.wantCalls(1)
 	})
 }

@@ -24,7 +24,7 @@ func (w *world) useScript(hear func(m rpc, send func(string))) {
 			w.events.add(m.text)
 			switch m.Method {
 			case "initialize":
-				send(m.answer(result(welcome)))
+				send(m.answer(result(initResult)))
 			case "tools/list":
 				send(m.answer(result(toolList)))
 			case "tools/call":
@@ -40,8 +40,8 @@ func question(method string) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%q,"method":%q}`, method, method)
 }
 
-// useCuriousTool makes the target a server whose tool asks questions, one after another, and then succeeds.
-func (w *world) useCuriousTool(methods ...string) {
+// useElicitingTool makes the target a server whose tool asks questions, one after another, and then succeeds.
+func (w *world) useElicitingTool(methods ...string) {
 	var call atomic.Pointer[rpc]
 	var asked atomic.Int32
 	w.useScript(func(m rpc, send func(string)) {
@@ -80,9 +80,9 @@ type webClient struct {
 }
 
 func (w *world) webClient(url string) webClient {
-	r := w.post(url, request("initialize", hello))
+	r := w.post(url, request("initialize", initParams))
 	c := webClient{w: w, url: url, session: r.Header.Get("Mcp-Session-Id")}
-	w.has(bodyOf(r), "serverInfo")
+	w.wantText(bodyOf(r), "serverInfo")
 	c.post(initialized)
 	return c
 }
@@ -98,7 +98,7 @@ func (c webClient) leave() {
 }
 
 func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]
-	each(t, []string{"stdio to command", "stdio to command, old", "stdio to url, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to command", "stdio to command, old", "stdio to url, old"}, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		a.stop()
@@ -109,24 +109,24 @@ func TestApprovedCallNeedsNoClient(t *testing.T) { // [Q9]
 		late := (&agent{w: w}).connect(p.transport())
 		late.call("succeeded", create, credit)
 		late.call("", "list_credits", `{}`)
-		w.ran(2)
+		w.wantCalls(2)
 	})
 }
 
 func TestProxyRespondsForADisconnectedClient(t *testing.T) {
-	each(t, []string{"stdio", "listen"}, func(w *world) {
-		w.useCuriousTool("elicitation/create", "ping", "roots/list")
+	eachMode(t, []string{"stdio", "listen"}, func(w *world) {
+		w.useElicitingTool("elicitation/create", "ping", "roots/list")
 		var leave func()
-		if w.is("listen") {
+		if w.hasMode("listen") {
 			c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
-			w.has(bodyOf(c.post(callOf(create))), "waiting")
+			w.wantText(bodyOf(c.post(callOf(create))), "waiting")
 			leave = c.leave
 		} else {
 			p := w.proxy()
-			p.greet()
-			w.has(p.send(callOf(create)), "waiting")
+			p.initSession()
+			w.wantText(p.send(callOf(create)), "waiting")
 			leave = func() {
-				w.has(p.line(), "elicitation/create")
+				w.wantText(p.line(), "elicitation/create")
 				w.ok(p.in.Close())
 			}
 		}
@@ -135,26 +135,26 @@ func TestProxyRespondsForADisconnectedClient(t *testing.T) {
 		w.await(&w.calls, create)
 		leave()
 		w.awaitStatus("succeeded", id)
-		w.has(w.events.String(),
+		w.wantText(w.events.String(),
 			`"id":"elicitation/create","error"`, `"id":"ping","result":{}`, `"id":"roots/list","error"`)
 	})
 }
 
 func TestQuestionWaitsForTheNextCall(t *testing.T) {
-	each(t, []string{"listen"}, func(w *world) {
-		w.useCuriousTool("ping", "elicitation/create")
+	eachMode(t, []string{"listen"}, func(w *world) {
+		w.useElicitingTool("ping", "elicitation/create")
 		c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
-		w.has(bodyOf(c.post(callOf(create))), "waiting")
+		w.wantText(bodyOf(c.post(callOf(create))), "waiting")
 		id := w.requests()[0].ID
 		w.approve(id)
 		w.await(&w.events, `"id":"ping","result":{}`)
 		w.eventually("the question", func() bool {
 			return strings.Contains(bodyOf(c.post(callOf(create))), "elicitation/create")
 		})
-		w.lacks(bodyOf(c.post(callOf(create))), "elicitation/create")
+		w.wantNoText(bodyOf(c.post(callOf(create))), "elicitation/create")
 		c.post(`{"jsonrpc":"2.0","id":"elicitation/create","result":{"action":"accept"}}`)
 		w.awaitStatus("succeeded", id)
-		w.has(w.events.String(), "accept")
+		w.wantText(w.events.String(), "accept")
 	})
 }
 
@@ -178,9 +178,9 @@ func (w *world) useFolders() {
 }
 
 func TestApprovedCallWaitsForTheRoots(t *testing.T) {
-	each(t, []string{"after a restart", "after its session"}, func(w *world) {
+	eachMode(t, []string{"after a restart", "after its session"}, func(w *world) {
 		w.useFolders()
-		if w.is("session") {
+		if w.hasMode("session") {
 			c := w.webClient(w.proxy("--listen", "127.0.0.1:0").line())
 			w.eventually("roots/list", func() bool {
 				return strings.Contains(bodyOf(c.post(callOf(create))), "roots/list")
@@ -192,13 +192,13 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 			return
 		}
 		first := w.proxy()
-		w.has(first.send(callOf(create)), "waiting")
+		w.wantText(first.send(callOf(create)), "waiting")
 		first.kill()
 		id := w.requests()[0].ID
 		w.approve(id)
 		p := w.proxy()
-		p.greet()
-		w.has(p.line(), "roots/list")
+		p.initSession()
+		w.wantText(p.line(), "roots/list")
 		p.send(request("tools/call", `{"name":"create_credit","arguments":{"account":"unrelated"}}`))
 		w.awaitStatus("admitted", id)
 		time.Sleep(300 * time.Millisecond) // a slow client
@@ -209,8 +209,8 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 
 // Each session of a server numbers its requests anew.
 func TestNewSessionGetsNoAnswerToAnOldQuestion(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		var answers notes
+	eachMode(t, proxies[:1], func(w *world) {
+		var answers syncList
 		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			switch {
 			case m.Method == "ping" && r.Header.Get("Mcp-Session-Id") == "s1":
@@ -227,23 +227,23 @@ func TestNewSessionGetsNoAnswerToAnOldQuestion(t *testing.T) {
 			return true
 		})
 		p := w.proxy()
-		p.greet()
+		p.initSession()
 		old := readRPC(p.send(request("prompts/get", `{}`)))
 		p.line()
 		current := readRPC(p.send(request("ping", `{}`)))
 		fmt.Fprintln(p.in, old.answer(result(`{"action":"accept"}`)))
 		fmt.Fprintln(p.in, current.answer(result(`{"action":"decline"}`)))
 		w.await(&answers, `"id":"elicitation/create","result":{"action":"decline"}`)
-		w.lacks(answers.String(), "accept")
+		w.wantNoText(answers.String(), "accept")
 	})
 }
 
 func TestDeclinedQuestionIsNoSuccess(t *testing.T) { // [T2]
-	each(t, allWays, func(w *world) {
+	eachMode(t, allWays, func(w *world) {
 		a := w.agent()
 		for _, action := range []string{"decline", "cancel"} {
 			a.nextAnswer.Store(&action)
-			w.has(a.run("needs_reconciliation", "close_account", `{}`).text, "cr_", "declined or dismissed")
+			w.wantText(a.run("needs_reconciliation", "close_account", `{}`).text, "cr_", "declined or dismissed")
 		}
 		a.run("succeeded", "close_account", `{}`)
 		w.equal("the requests", len(w.requests()), 3)
@@ -251,13 +251,13 @@ func TestDeclinedQuestionIsNoSuccess(t *testing.T) { // [T2]
 }
 
 func TestAdoptedCallHasTheConnectedClientsCapabilities(t *testing.T) { // [T6]
-	each(t, []string{"stdio to command", "listen to command"}, func(w *world) {
+	eachMode(t, []string{"stdio to command", "listen to command"}, func(w *world) {
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
 		a.stop()
 		w.activeAgent()
 		w.approve(id)
 		w.awaitStatus("succeeded", id)
-		w.has(w.calls.String(), `"elicitation"`)
+		w.wantText(w.calls.String(), `"elicitation"`)
 	})
 }

@@ -39,9 +39,9 @@ func readRPC(text string) rpc {
 func (m rpc) answer(text string) string { return strings.ReplaceAll(text, "$ID", string(m.ID)) }
 
 const (
-	hello = `{"protocolVersion":"2025-11-25","capabilities":{"roots":{}},` +
+	initParams = `{"protocolVersion":"2025-11-25","capabilities":{"roots":{}},` +
 		`"clientInfo":{"name":"script","version":"1"}}`
-	welcome = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},` +
+	initResult = `{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},` +
 		`"serverInfo":{"name":"billing","version":"1"}}`
 	initialized = `{"jsonrpc":"2.0","method":"notifications/initialized"}`
 	toolList    = `{"tools":[{"name":"create_credit"},{"name":"slow","execution":{"taskSupport":"required"}}]}`
@@ -65,8 +65,8 @@ func (w *world) lastRequest() approvals.Review {
 	return must.Value(list, err)[0]
 }
 
-func (p *proxy) greet() string {
-	response := p.send(request("initialize", hello))
+func (p *proxy) initSession() string {
+	response := p.send(request("initialize", initParams))
 	fmt.Fprintln(p.in, initialized)
 	return response
 }
@@ -87,7 +87,7 @@ func (w *world) remote(first func(http.ResponseWriter, *http.Request, rpc) bool)
 			out.WriteHeader(http.StatusNotFound) // as servers without a route for GET do
 		case m.Method == "initialize":
 			out.Header().Set("Mcp-Session-Id", fmt.Sprint("s", sessions.Add(1)))
-			fmt.Fprint(out, m.answer(result(welcome)))
+			fmt.Fprint(out, m.answer(result(initResult)))
 		case m.Method == "tools/list":
 			fmt.Fprint(out, m.answer(result(toolList)))
 		case m.Method == "tools/call":
@@ -101,7 +101,7 @@ func (w *world) remote(first func(http.ResponseWriter, *http.Request, rpc) bool)
 }
 
 func TestSessionExpiresWhileACallWaits(t *testing.T) {
-	each(t, []string{"stdio to url, old", "listen to url, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to url, old", "listen to url, old"}, func(w *world) {
 		var handler atomic.Pointer[mcp.StreamableHTTPHandler]
 		server := w.server(true)
 		deploy := func() {
@@ -115,8 +115,8 @@ func TestSessionExpiresWhileACallWaits(t *testing.T) {
 		id := a.call("waiting", create, credit).id
 		deploy()
 		w.approve(id)
-		a.until("succeeded", create, credit)
-		w.ran(1)
+		a.retryUntil("succeeded", create, credit)
+		w.wantCalls(1)
 
 		deploy()
 		var free sync.WaitGroup
@@ -124,7 +124,7 @@ func TestSessionExpiresWhileACallWaits(t *testing.T) {
 			free.Go(func() { a.call("", "list_credits", `{}`) })
 		}
 		free.Wait()
-		w.ran(6)
+		w.wantCalls(6)
 		sessions := 0
 		for s := range server.Sessions() {
 			sessions++
@@ -147,25 +147,25 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 		"first POST": {"succeeded", 2}, "each POST": {person, 2}, "resumed stream": {person, 1}, "result of a task": {person, 1},
 		"400 in place of 404": {person, 1}, "404 about the call": {"failed", 1}, "401 on the resumed stream": {person, 1},
 	}
-	each(t, slices.Collect(maps.Keys(ends)), func(w *world) {
+	eachMode(t, slices.Collect(maps.Keys(ends)), func(w *world) {
 		w.autoApprove()
 		w.options.ErrorMeansFailed = []string{"*"}
 		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			const invalid = `{"jsonrpc":"2.0","id":$ID,"error":{"code":-32602,"message":"no"}}`
 			call, resumed := m.Method == "tools/call", r.Header.Get("Last-Event-ID") != ""
 			switch old := r.Header.Get("Mcp-Session-Id") == "s1"; {
-			case call && w.is("stream"):
+			case call && w.hasMode("stream"):
 				out.Header().Set("Content-Type", "text/event-stream")
 				fmt.Fprint(out, "id: e1\nretry: 1\ndata:\n\n")
-			case call && w.is("task"):
+			case call && w.hasMode("task"):
 				fmt.Fprint(out, m.answer(result(`{"task":{"taskId":"t1"}}`)))
-			case call && w.is("400"):
+			case call && w.hasMode("400"):
 				http.Error(out, "Bad Request: No valid session ID provided", http.StatusBadRequest)
-			case call && w.is("about"):
+			case call && w.hasMode("about"):
 				http.Error(out, m.answer(invalid), http.StatusNotFound)
-			case resumed && w.is("401"):
+			case resumed && w.hasMode("401"):
 				out.WriteHeader(http.StatusUnauthorized)
-			case resumed, m.Method == "tasks/result", call && (old || w.is("each")):
+			case resumed, m.Method == "tasks/result", call && (old || w.hasMode("each")):
 				http.Error(out, "session not found", http.StatusNotFound)
 			default:
 				return false
@@ -173,25 +173,25 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 			return true
 		})
 		p, tool := w.proxy(), create
-		if w.is("task") {
+		if w.hasMode("task") {
 			tool = "slow"
 		}
-		p.greet()
-		w.has(p.send(callOf(tool)), `"pawl/status":"`+ends[w.way].status)
-		w.ran(ends[w.way].posts)
-		w.lacks(w.events.String(), `tasks/result in "s2"`)
-		w.has(p.send(request("tools/list", `{}`)), create)
-		if w.is("400") || w.is("first") {
-			w.has(w.events.String(), `initialize in ""; notifications/initialized in "s2"`, `tools/list in "s2"`)
+		p.initSession()
+		w.wantText(p.send(callOf(tool)), `"pawl/status":"`+ends[w.way].status)
+		w.wantCalls(ends[w.way].posts)
+		w.wantNoText(w.events.String(), `tasks/result in "s2"`)
+		w.wantText(p.send(request("tools/list", `{}`)), create)
+		if w.hasMode("400") || w.hasMode("first") {
+			w.wantText(w.events.String(), `initialize in ""; notifications/initialized in "s2"`, `tools/list in "s2"`)
 		}
 	})
 }
 
 func TestRejectionIncludesItsHTTPStatus(t *testing.T) {
-	each(t, []string{"promised", "plain"}, func(w *world) {
+	eachMode(t, []string{"promised", "plain"}, func(w *world) {
 		w.autoApprove()
 		refused := "needs_reconciliation"
-		if w.is("promised") {
+		if w.hasMode("promised") {
 			w.options.ErrorMeansFailed, refused = []string{create}, "failed"
 		}
 		w.remote(func(out http.ResponseWriter, _ *http.Request, m rpc) bool {
@@ -208,7 +208,7 @@ func TestRejectionIncludesItsHTTPStatus(t *testing.T) {
 			return true
 		})
 		p := w.proxy()
-		p.greet()
+		p.initSession()
 		call := func(status int) string {
 			return p.send(request("tools/call",
 				fmt.Sprintf(`{"name":%q,"arguments":{"amount":"1.00","status":%d}}`, create, status)))
@@ -217,12 +217,12 @@ func TestRejectionIncludesItsHTTPStatus(t *testing.T) {
 			answer := call(status)
 			r := w.lastRequest()
 			w.equal("the status", r.Status, refused)
-			w.has(r.Reason, fmt.Sprint("HTTP status ", status))
-			w.lacks(answer+r.Reason, "ledger", "was lost")
+			w.wantText(r.Reason, fmt.Sprint("HTTP status ", status))
+			w.wantNoText(answer+r.Reason, "ledger", "was lost")
 		}
-		w.has(w.lastRequest().Reason, "7s")
-		w.has(call(503), "needs_reconciliation", "was lost")
-		w.ran(4)
+		w.wantText(w.lastRequest().Reason, "7s")
+		w.wantText(call(503), "needs_reconciliation", "was lost")
+		w.wantCalls(4)
 	})
 }
 
@@ -232,14 +232,14 @@ func TestPastedURLsWorkOrGetAdvice(t *testing.T) {
 		"$": "usually ends with /mcp", "$/page": "usually ends with /mcp", "$/sse": "HTTP+SSE",
 		"$/elsewhere?key=k2": "another origin", "$/circle": "more than 5 times",
 	}
-	each(t, slices.Collect(maps.Keys(problems)), func(w *world) {
+	eachMode(t, slices.Collect(maps.Keys(problems)), func(w *world) {
 		w.autoApprove()
 		other := w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			w.Error("a request left the origin")
 		}))
 		origin := w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			w.equal("the header", r.Header.Get("X-Key"), "k1")
-			if _, password, _ := r.BasicAuth(); w.is("password") {
+			if _, password, _ := r.BasicAuth(); w.hasMode("password") {
 				w.equal("the password", password, "p@ss")
 			}
 			switch r.URL.Path {
@@ -261,29 +261,29 @@ func TestPastedURLsWorkOrGetAdvice(t *testing.T) {
 			return true
 		})
 		typed := strings.ReplaceAll(w.way, "$", origin)
-		if w.is("password") {
+		if w.hasMode("password") {
 			typed = strings.Replace(origin, "//", "//ann:p%40ss@", 1) + "/mcp"
 		}
 		w.options.Name, w.target = "", []string{"--url", typed, "--header", "X-Key: k1"}
 		p := w.proxy()
-		greeting := p.greet()
+		greeting := p.initSession()
 		if problem := problems[w.way]; problem != "" {
-			w.has(greeting, problem)
-			w.lacks(greeting+p.log.String(), "k1", "k2")
+			w.wantText(greeting, problem)
+			w.wantNoText(greeting+p.log.String(), "k1", "k2")
 			return
 		}
-		w.has(p.send(callOf(create)), "paid")
-		w.ran(1)
-		if w.is("\n") {
+		w.wantText(p.send(callOf(create)), "paid")
+		w.wantCalls(1)
+		if w.hasMode("\n") {
 			typed = strings.TrimSpace(typed)
 		}
-		w.has(string(w.lastRequest().Details),
+		w.wantText(string(w.lastRequest().Details),
 			fmt.Sprintf(`"server":"127.0.0.1-%.4x"`, sha256.Sum256(fmt.Appendf(nil, "%+q", typed))))
 	})
 }
 
 func TestCallFollowsNoRedirect(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		w.autoApprove()
 		w.remote(func(out http.ResponseWriter, r *http.Request, m rpc) bool {
 			if m.Method == "tools/call" {
@@ -292,24 +292,24 @@ func TestCallFollowsNoRedirect(t *testing.T) {
 			return m.Method == "tools/call"
 		})
 		p := w.proxy()
-		p.greet()
-		w.has(p.send(callOf(create)), "needs_reconciliation")
-		w.ran(1)
+		p.initSession()
+		w.wantText(p.send(callOf(create)), "needs_reconciliation")
+		w.wantCalls(1)
 	})
 }
 
 // A server can ignore a cancellation. Its late success then needs no manual reconciliation [M3].
 func TestResponseAfterTheTimeout(t *testing.T) {
-	each(t, []string{"command", "command, task", "url", "url, never"}, func(w *world) {
+	eachMode(t, []string{"command", "command, task", "url", "url, never"}, func(w *world) {
 		w.autoApprove()
 		w.options.Timeout = time.Second
 		late, answer := context.WithCancel(w.Context())
 		defer answer()
 		tool, slow := create, "tools/call"
-		if w.is("task") {
+		if w.hasMode("task") {
 			tool, slow = "slow", "tasks/result"
 		}
-		if w.is("url") {
+		if w.hasMode("url") {
 			w.remote(func(_ http.ResponseWriter, _ *http.Request, m rpc) bool {
 				if m.Method == slow {
 					<-late.Done()
@@ -327,22 +327,22 @@ func TestResponseAfterTheTimeout(t *testing.T) {
 			})
 		}
 		p := w.proxy()
-		p.greet()
-		w.has(p.send(callOf(tool)), "needs_reconciliation")
+		p.initSession()
+		w.wantText(p.send(callOf(tool)), "needs_reconciliation")
 		w.await(&w.events, "notifications/cancelled")
-		if !w.is("never") {
+		if !w.hasMode("never") {
 			answer()
 			w.eventually("the success", func() bool { return w.lastRequest().Status == "succeeded" })
-			w.has(p.send(callOf(tool)), "paid", `"pawl/repeat":false`)
+			w.wantText(p.send(callOf(tool)), "paid", `"pawl/repeat":false`)
 		}
 		w.ok(p.in.Close())
 		w.ok(p.wait())
-		w.ran(1)
+		w.wantCalls(1)
 	})
 }
 
 func TestNotificationStreamReconnectsAfterTemporaryErrors(t *testing.T) {
-	each(t, []string{"stdio to url, old"}, func(w *world) {
+	eachMode(t, []string{"stdio to url, old"}, func(w *world) {
 		var attempts atomic.Int32
 		w.remote(func(out http.ResponseWriter, r *http.Request, _ rpc) bool {
 			if r.Method != http.MethodGet {
@@ -360,7 +360,7 @@ func TestNotificationStreamReconnectsAfterTemporaryErrors(t *testing.T) {
 			return true
 		})
 		p := w.proxy()
-		p.greet()
-		w.has(p.line(), "list_changed")
+		p.initSession()
+		w.wantText(p.line(), "list_changed")
 	})
 }

@@ -21,9 +21,9 @@ func TestSlowCommits(t *testing.T) {
 }
 
 func slowCommits(w *world, commit time.Duration) {
-	database := pgtest.Start(w, pgtest.Newest(w), nil)
-	link := database.DistantStandby(w)
-	w.onLaptop()
+	database := pgtest.Start(w, pgtest.NewestVersion(w), nil)
+	link := database.StartSlowStandby(w)
+	w.clearConfig()
 	w.env = append(w.env, "PAWL_STORE="+database.DSN("postgres", "postgres"))
 	w.runPawl(0, "migrate")
 	a := w.agent()
@@ -32,6 +32,6 @@ func slowCommits(w *world, commit time.Duration) {
 	w.runPawl(0, "approve", request.id)
 
 	link.SetDelay(commit)
-	w.agent().until("succeeded", create, credit)
-	w.ran(1)
+	w.agent().retryUntil("succeeded", create, credit)
+	w.wantCalls(1)
 }

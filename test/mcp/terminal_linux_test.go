@@ -33,9 +33,9 @@ const askForPassword = `stty -echo </dev/tty; read -r word </dev/tty; stty echo 
 	`test "$word" = sesame && "$@"`
 
 func TestLauncherAsksAtTheTerminal(t *testing.T) {
-	each(t, []string{"stdio to command", "listen to command"}, func(w *world) {
+	eachMode(t, []string{"stdio to command", "listen to command"}, func(w *world) {
 		keyboard := w.atTerminal()
-		w.behind(askForPassword)
+		w.wrapCommand(askForPassword)
 		fmt.Fprintln(keyboard, "sesame")
 		a := w.agent()
 		id := a.call("waiting", create, credit).id
@@ -51,12 +51,12 @@ func TestLauncherAsksAtTheTerminal(t *testing.T) {
 }
 
 func TestLauncherTakesNoTerminalFromAHost(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		keyboard := int(w.atTerminal().Fd())
 		modes := must.Value(unix.IoctlGetTermios(keyboard, unix.TCGETS))
 		modes.Lflag &^= unix.ICANON
 		w.ok(unix.IoctlSetTermios(keyboard, unix.TCSETS, modes))
-		w.behind(askForPassword)
+		w.wrapCommand(askForPassword)
 		p := w.proxy()
 		w.await(&p.log, "waits for the terminal")
 		w.equal("the foreground", must.Value(unix.IoctlGetInt(keyboard, unix.TIOCGPGRP)), p.Process.Pid)

@@ -54,8 +54,8 @@ func (w *world) onScreen(args ...string) *screen {
 	return &screen{world: w, command: c, outside: outside}
 }
 
-// shows waits for each text in turn, and returns all output up to the last one.
-func (s *screen) shows(texts ...string) (output string) {
+// awaitText waits for each text in turn, and returns all output up to the last one.
+func (s *screen) awaitText(texts ...string) (output string) {
 	s.Helper()
 	s.ok(s.outside.SetReadDeadline(time.Now().Add(2 * time.Minute)))
 	buffer := make([]byte, 4096)
@@ -74,49 +74,49 @@ func (s *screen) shows(texts ...string) (output string) {
 	return output
 }
 
-func (s *screen) types(text string) { must.Value(io.WriteString(s.outside, text)) }
+func (s *screen) typeText(text string) { must.Value(io.WriteString(s.outside, text)) }
 
 const prompt = "Enter skips: "
 
 func TestWatchOnALaptop(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
-		w.onLaptop()
+	eachMode(t, proxies[:1], func(w *world) {
+		w.clearConfig()
 		s := w.onScreen("approvals", "--watch")
-		s.shows("Waiting for pawl mcp to create its store")
-		s.types("yes\nyes\nyes") // before any request was shown
+		s.awaitText("Waiting for pawl mcp to create its store")
+		s.typeText("yes\nyes\nyes") // before any request was shown
 		a := w.agent()
 		var ids []string
 		for _, account := range []string{`one\ntwo`, "b", "c", "d", "e"} {
 			ids = append(ids, a.call("waiting", create, `{"account":"`+account+`"}`).id)
 		}
-		s.shows(ids[0], "1 | one\r\n  2 | two\r\n", prompt)
-		s.types("\n")
-		s.shows(`"`+ids[0]+`" is still pending`, ids[1], prompt)
+		s.awaitText(ids[0], "1 | one\r\n  2 | two\r\n", prompt)
+		s.typeText("\n")
+		s.awaitText(`"`+ids[0]+`" is still pending`, ids[1], prompt)
 
-		s.types("ye\n")
-		s.shows("No decision was recorded", prompt)
-		s.types("No, the wrong account\nyes\n") // the second line comes before its request
-		s.shows(`"`+ids[1]+`" is denied by you`, ids[2], prompt)
-		w.has(a.call("denied", create, `{"account":"b"}`).text, `"the wrong account"`)
+		s.typeText("ye\n")
+		s.awaitText("No decision was recorded", prompt)
+		s.typeText("No, the wrong account\nyes\n") // the second line comes before its request
+		s.awaitText(`"`+ids[1]+`" is denied by you`, ids[2], prompt)
+		w.wantText(a.call("denied", create, `{"account":"b"}`).text, `"the wrong account"`)
 
-		s.types("yes") // without Enter, and for a request that vanishes
+		s.typeText("yes") // without Enter, and for a request that vanishes
 		w.runPawl(0, "deny", ids[2])
-		s.shows("no longer needs a decision. Its status is denied", ids[3], prompt)
-		s.types("\n")
-		s.shows(`"`+ids[3]+`" is still pending`, ids[4], prompt)
+		s.awaitText("no longer needs a decision. Its status is denied", ids[3], prompt)
+		s.typeText("\n")
+		s.awaitText(`"`+ids[3]+`" is still pending`, ids[4], prompt)
 
-		s.types("yes\n")
-		s.shows(`"`+ids[4]+`" is approved by you`, "Waiting for requests")
-		a.until("succeeded", create, `{"account":"e"}`)
-		w.ran(1)
+		s.typeText("yes\n")
+		s.awaitText(`"`+ids[4]+`" is approved by you`, "Waiting for requests")
+		a.retryUntil("succeeded", create, `{"account":"e"}`)
+		w.wantCalls(1)
 		w.ok(s.command.Process.Signal(os.Interrupt))
-		s.shows("interrupted")
+		s.awaitText("interrupted")
 	})
 }
 
 // visibleAtPrompt waits for the next prompt, and returns the rows that are then on the screen.
 func (s *screen) visibleAtPrompt() string {
-	rows := strings.Split(s.shows(prompt), "\r\n")
+	rows := strings.Split(s.awaitText(prompt), "\r\n")
 	for _, row := range rows {
 		s.equal("fits in one row: "+row, len(row) <= 100, true)
 	}
@@ -124,9 +124,9 @@ func (s *screen) visibleAtPrompt() string {
 }
 
 func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		const bell = "\a"
-		w.onLaptop()
+		w.clearConfig()
 		a := w.agent()
 		s := w.onScreen("approvals", "--watch")
 		var old string
@@ -135,39 +135,39 @@ func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
 		}
 		a.call("waiting", create, fmt.Sprintf(`{"path":"a.ini","edits":[{"oldText":%q,"newText":%q}]}`,
 			old, strings.Replace(old, "limit_4 = 10", "limit_4 = 90", 1)))
-		s.shows(bell)
-		w.has(s.visibleAtPrompt(), create, "self-reported", `"a.ini"`, "- | limit_4 = 10\n  + | limit_4 = 90\n")
-		s.types("y if it is 20\n")
-		s.shows("Enter goes back: ")
-		s.types("n\n")
-		s.shows("is denied by you")
+		s.awaitText(bell)
+		w.wantText(s.visibleAtPrompt(), create, "self-reported", `"a.ini"`, "- | limit_4 = 10\n  + | limit_4 = 90\n")
+		s.typeText("y if it is 20\n")
+		s.awaitText("Enter goes back: ")
+		s.typeText("n\n")
+		s.awaitText("is denied by you")
 
 		sql := `INSERT INTO "archive" SELECT ` + strings.Repeat("customer_id, ", 29) +
 			`1 FROM orders; DELETE FROM orders;`
 		id := a.call("waiting", create, fmt.Sprintf(`{"sql":%q,"fail":1}`, sql)).id
-		s.shows(bell)
-		w.has(s.visibleAtPrompt(), create, `INSERT INTO "archive"`, "DELETE FROM orders;")
+		s.awaitText(bell)
+		w.wantText(s.visibleAtPrompt(), create, `INSERT INTO "archive"`, "DELETE FROM orders;")
 		for _, refusal := range []string{"", "yes, as I said"} {
-			s.types("yes, but only the first statement\n")
-			s.shows("An approval can't be partial", "Enter goes back: ")
-			s.types(refusal + "\n")
-			s.shows("No decision was recorded", prompt)
+			s.typeText("yes, but only the first statement\n")
+			s.awaitText("An approval can't be partial", "Enter goes back: ")
+			s.typeText(refusal + "\n")
+			s.awaitText("No decision was recorded", prompt)
 		}
-		s.types("y I have a backup\n")
-		s.shows("Enter goes back: ")
-		s.types("y\n")
-		s.shows("is approved by you", "Unknown outcome: "+id, "If it didn't:", "pawl ")
-		w.runPawl(0, strings.Fields(s.shows("\n"))...)
+		s.typeText("y I have a backup\n")
+		s.awaitText("Enter goes back: ")
+		s.typeText("y\n")
+		s.awaitText("is approved by you", "Unknown outcome: "+id, "If it didn't:", "pawl ")
+		w.runPawl(0, strings.Fields(s.awaitText("\n"))...)
 
 		a.call("waiting", create, credit)
-		s.shows(bell, prompt)
+		s.awaitText(bell, prompt)
 		w.ok(a.proxy.in.Close())
-		s.shows("The agent has exited", prompt)
+		s.awaitText("The agent has exited", prompt)
 	})
 }
 
 func TestWatchOnAServer(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		const token = "the-token-of-bob-0123456789"
 		tokens := service.Tokens{service.HashToken(token): {Caller: bob, Rights: []service.Right{service.Approve}}}
 		api := must.Value(service.New(w.Context(), w.gate, tokens.Authenticate, &service.Options{Approvals: w.desk}))
@@ -183,41 +183,41 @@ func TestWatchOnAServer(t *testing.T) {
 		a := w.agent()
 		w.env = append(w.env, "PAWL_SERVER="+balancer, "PAWL_TOKEN="+token)
 		s := w.onScreen("approvals", "--watch")
-		s.shows("Waiting for requests")
+		s.awaitText("Waiting for requests")
 		down.Store(true)
-		s.shows("Pawl keeps trying")
+		s.awaitText("Pawl keeps trying")
 		expiring := a.call("waiting", create, `{}`)
 		down.Store(false)
-		s.shows(expiring.id, prompt)
-		w.pass(25 * time.Hour)
-		s.shows("Its status is expired")
+		s.awaitText(expiring.id, prompt)
+		w.advanceClock(25 * time.Hour)
+		s.awaitText("Its status is expired")
 
 		r := a.call("waiting", create, credit)
-		s.shows(r.id, prompt)
+		s.awaitText(r.id, prompt)
 		down.Store(true)
-		s.types("yes\n")
-		s.shows("isn't confirmed", "Pawl keeps trying")
+		s.typeText("yes\n")
+		s.awaitText("isn't confirmed", "Pawl keeps trying")
 		down.Store(false)
-		s.shows(r.id, prompt)
-		s.types("yes\n")
-		s.shows("is approved by you")
-		a.until("succeeded", create, credit)
+		s.awaitText(r.id, prompt)
+		s.typeText("yes\n")
+		s.awaitText("is approved by you")
+		a.retryUntil("succeeded", create, credit)
 
 		r = a.call("waiting", create, `{"account":"last"}`)
-		w.lacks(s.shows(r.id, prompt), "WARNING")
+		w.wantNoText(s.awaitText(r.id, prompt), "WARNING")
 		shown := w.review(r.id)
 		other := pawl.Caller{Principal: "another-agent", Tenant: shown.Tenant}
 		_, _ = w.desk.Ask(w.Context(), approvals.Request{
 			ID: "second", For: other, Intent: must.Value(pawl.NewIntent(shown.Kind, shown.Details)),
 		})
-		s.shows("has changed since it was shown", "WARNING: the same action", "is waiting too", prompt) // [Q13]
-		s.types("\x04")
+		s.awaitText("has changed since it was shown", "WARNING: the same action", "is waiting too", prompt) // [Q13]
+		s.typeText("\x04")
 		w.ok(s.command.Wait())
 	})
 }
 
 // desktop is the service for notifications on a bus of the test's own.
-type desktop struct{ shown notes }
+type desktop struct{ shown syncList }
 
 // Notify has the signature from the specification of freedesktop.org.
 func (d *desktop) Notify(
@@ -249,11 +249,11 @@ func (w *world) desktop() (_ *desktop, folder string) {
 }
 
 func TestOnlyALaptopNotifiesTheDesktop(t *testing.T) {
-	each(t, proxies[:1], func(w *world) {
+	eachMode(t, proxies[:1], func(w *world) {
 		d, folder := w.desktop()
 		w.env = append(w.env, "DBUS_SESSION_BUS_ADDRESS=", "XDG_RUNTIME_DIR="+folder, "PAWL_NO_DESKTOP=")
 		w.agent().call("waiting", "close_account", `{"account":"on a server"}`)
-		w.onLaptop()
+		w.clearConfig()
 		command := w.target
 		w.target = append([]string{"--no-desktop"}, command...)
 		w.agent().call("waiting", "close_account", `{"account":"turned off"}`)
@@ -262,6 +262,6 @@ func TestOnlyALaptopNotifiesTheDesktop(t *testing.T) {
 		w.await(&d.shown,
 			"Pawl | Pawl: a tool call needs your approval | "+
 				"The agent calls create_credit. To review, run: pawl approvals --watch")
-		w.lacks(d.shown.String(), "close_account")
+		w.wantNoText(d.shown.String(), "close_account")
 	})
 }

@@ -83,8 +83,8 @@ var (
 	allWays = append([]string{"mcpgate", "mcpgate, old", "mcpgate on a server"}, proxies...)
 )
 
-// each runs a test for several ways at the same time, because most of it is waiting.
-func each(t *testing.T, ways []string, test func(*world)) {
+// eachMode runs a test for several ways at the same time, because most of it is waiting.
+func eachMode(t *testing.T, ways []string, test func(*world)) {
 	t.Parallel()
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -156,7 +156,7 @@ func newWorld(t *testing.T, way string) *world {
 		"XDG_DATA_HOME=" + t.TempDir(), "GORACE=atexit_sleep_ms=0",
 	}
 	w.env = append(w.env, "PAWL_NO_DESKTOP=true")
-	if server := w.server(w.is("old")); w.is("to url") {
+	if server := w.server(w.hasMode("old")); w.hasMode("to url") {
 		w.target = []string{"--url", w.serveMCP(server)}
 	} else {
 		w.useCommand(func(r io.Reader, c net.Conn) {
@@ -166,9 +166,9 @@ func newWorld(t *testing.T, way string) *world {
 	return w
 }
 
-func (w *world) is(part string) bool { return strings.Contains(w.way, part) }
+func (w *world) hasMode(part string) bool { return strings.Contains(w.way, part) }
 
-func (w *world) pass(d time.Duration) { w.ahead.Add(int64(d)) }
+func (w *world) advanceClock(d time.Duration) { w.ahead.Add(int64(d)) }
 
 func (w *world) serve(h http.Handler) string {
 	s := httptest.NewServer(h)
@@ -177,7 +177,7 @@ func (w *world) serve(h http.Handler) string {
 }
 
 func (w *world) serveMCP(server *mcp.Server) string {
-	o := &mcp.StreamableHTTPOptions{Stateless: !w.is("old"), PropagateRequestCancellation: true}
+	o := &mcp.StreamableHTTPOptions{Stateless: !w.hasMode("old"), PropagateRequestCancellation: true}
 	return w.serve(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, o))
 }
 
@@ -211,7 +211,7 @@ type proxy struct {
 	in   io.WriteCloser
 	out  *bufio.Reader
 	pipe io.ReadCloser // behind out
-	log  notes
+	log  syncList
 	wait func() error
 }
 
@@ -281,7 +281,7 @@ type agent struct {
 	proxy   *proxy
 	address string // with --listen
 	stop    func()
-	heard   notes
+	heard   syncList
 	meta    mcp.Meta // further fields of each call
 
 	nextAnswer atomic.Pointer[string] // to a tool's question; the default is accept
@@ -291,23 +291,23 @@ func (w *world) agent() *agent {
 	a := &agent{w: w}
 	var transport mcp.Transport
 	switch {
-	case w.is("mcpgate"):
-		server := w.server(w.is("old"))
+	case w.hasMode("mcpgate"):
+		server := w.server(w.hasMode("old"))
 		var gate io.Closer
-		if w.is("on a server") {
+		if w.hasMode("on a server") {
 			gate = must.Value(mcpgate.Connect(w.Context(), server, w.url, agentToken, w.options))
 		} else {
 			gate = must.Value(mcpgate.New(w.Context(), server, w.gate, w.desk, w.options))
 		}
 		a.stop = func() { w.ok(gate.Close()) }
 		w.Cleanup(a.stop)
-		if w.is("over HTTP") {
+		if w.hasMode("over HTTP") {
 			return a.connect(&mcp.StreamableClientTransport{Endpoint: w.serveMCP(server)})
 		}
 		ours, theirs := mcp.NewInMemoryTransports()
 		must.Value(server.Connect(w.Context(), ours, nil))
 		transport = theirs
-	case w.is("listen"):
+	case w.hasMode("listen"):
 		a.proxy = w.proxy("--listen", "127.0.0.1:0")
 		a.address, a.stop = a.proxy.line(), a.proxy.kill
 		transport = &mcp.StreamableClientTransport{Endpoint: a.address}
@@ -377,8 +377,8 @@ func (a *agent) call(status, tool, arguments string) reply {
 	return r
 }
 
-// until retries a call, as Pawl instructs an agent to, and then asserts its status.
-func (a *agent) until(status, tool, arguments string) (r reply) {
+// retryUntil retries a call, as Pawl instructs an agent to, and then asserts its status.
+func (a *agent) retryUntil(status, tool, arguments string) (r reply) {
 	a.w.Helper()
 	var err error
 	a.w.eventually("an outcome", func() bool {
@@ -395,7 +395,7 @@ func (a *agent) until(status, tool, arguments string) (r reply) {
 func (a *agent) run(status, tool, arguments string) reply {
 	a.w.Helper()
 	a.w.approve(a.call("waiting", tool, arguments).id)
-	return a.until(status, tool, arguments)
+	return a.retryUntil(status, tool, arguments)
 }
 
 func (w *world) review(id string) approvals.Review {
@@ -450,7 +450,7 @@ func (w *world) equal(what string, got, want any) {
 	}
 }
 
-func (w *world) has(text string, parts ...string) {
+func (w *world) wantText(text string, parts ...string) {
 	w.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -459,7 +459,7 @@ func (w *world) has(text string, parts ...string) {
 	}
 }
 
-func (w *world) lacks(text string, parts ...string) {
+func (w *world) wantNoText(text string, parts ...string) {
 	w.Helper()
 	for _, part := range parts {
 		if strings.Contains(text, part) {
@@ -468,7 +468,7 @@ func (w *world) lacks(text string, parts ...string) {
 	}
 }
 
-func (w *world) ran(times int) {
+func (w *world) wantCalls(times int) {
 	w.Helper()
 	w.equal("calls that reached the tools", len(w.calls.all()), times)
 }

@@ -45,9 +45,9 @@ func TestGoAPIStaysCompatible(t *testing.T) {
 // This test compares the default timings, and the exit code and HTTP status of each error class.
 func TestDefaultsAndErrorCodesAreUnchanged(t *testing.T) {
 	root := releasedtest.Root(t)
-	values := func(t *testing.T, source string) facts {
+	values := func(t *testing.T, source string) apiSurface {
 		run := command(t, source, "go", "run", "-trimpath", root+"/test/released/testdata/values/main.go")
-		f := facts{}
+		f := apiSurface{}
 		f.add("the value ", decode[any](t, output(t, run, "CGO_ENABLED=0", "GOWORK=off")))
 		return f
 	}

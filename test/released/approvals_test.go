@@ -12,10 +12,10 @@ import (
 
 // The amounts that select each rule of approvalsConfig.
 const (
-	free      = "5.00"
-	expiring  = "50.00"
-	onePerson = "250.00"
-	twoPeople = "900.00"
+	autoAmount = "5.00"
+	expiring   = "50.00"
+	onePerson  = "250.00"
+	twoPeople  = "900.00"
 )
 
 // payout returns the field intent of a body.
@@ -74,9 +74,9 @@ func (s *server) use(t *testing.T, id string) {
 	s.expect(t, http.StatusOK, "alice", "/v1/tasks/"+task.Operation.ID+"/report", report)
 }
 
-// leaveRequests creates a request in each status, whose ID is the prefix and that status. It also creates a request
+// seedRequests creates a request in each status, whose ID is the prefix and that status. It also creates a request
 // with the first of two approvals, and returns the seen value for the second.
-func leaveRequests(t *testing.T, s *server, prefix string) (seen string) {
+func seedRequests(t *testing.T, s *server, prefix string) (seen string) {
 	for _, status := range []string{"waiting", "approved", "denied", "withdrawn", "succeeded"} {
 		s.ask(t, http.StatusAccepted, prefix+status, onePerson)
 	}
@@ -85,7 +85,7 @@ func leaveRequests(t *testing.T, s *server, prefix string) (seen string) {
 	s.expect(t, http.StatusOK, "alice", "/v1/withdrawals", fmt.Sprintf(`{"id": %q}`, prefix+"withdrawn"))
 	s.answer(t, "bob", prefix+"succeeded", true)
 	s.use(t, prefix+"succeeded")
-	s.ask(t, http.StatusOK, prefix+"free", free)
+	s.ask(t, http.StatusOK, prefix+"free", autoAmount)
 
 	// The request can expire before or after the response.
 	s.send("/v1/approvals", fmt.Sprintf(`{"id": %q, %s}`, prefix+"expired", payout(expiring)))
@@ -98,7 +98,7 @@ func leaveRequests(t *testing.T, s *server, prefix string) (seen string) {
 	return s.review(t, "carol", prefix+"half").Seen
 }
 
-// finishRequests completes the requests that leaveRequests left on another server.
+// finishRequests completes the requests that seedRequests left on another server.
 func finishRequests(t *testing.T, s *server, prefix, seen string) {
 	for _, want := range []string{"waiting", "approved", "denied", "withdrawn", "succeeded", "expired"} {
 		got := s.review(t, "bob", prefix+want).Status
@@ -125,5 +125,6 @@ func finishRequests(t *testing.T, s *server, prefix, seen string) {
 			t.Errorf("the request %s must not start an action: %v", prefix+id, r)
 		}
 	}
-	s.expect(t, http.StatusForbidden, "alice", "/v1/tasks", fmt.Sprintf(`{"under": {"key": "k"}, %s}`, payout(free)))
+	s.expect(t, http.StatusForbidden, "alice", "/v1/tasks",
+		fmt.Sprintf(`{"under": {"key": "k"}, %s}`, payout(autoAmount)))
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // flags returns what the help and the completion say about each command.
-func flags(t *testing.T, binary string) facts {
+func flags(t *testing.T, binary string) apiSurface {
 	help := func(name string) string {
 		text := output(t, command(t, "", binary, append(strings.Fields(name)[1:], "--help")...), "COLUMNS=10000")
 		return regexp.MustCompile(`\n {10,}`).ReplaceAllString(text, "  ")
@@ -20,7 +20,7 @@ func flags(t *testing.T, binary string) facts {
 	for _, m := range regexp.MustCompile(`(?m)^  (\w.*?)  `).FindAllStringSubmatch(list, -1) {
 		names = append(names, "pawl "+m[1])
 	}
-	f := facts{}
+	f := apiSurface{}
 	for _, name := range names {
 		text := help(name)
 		usage, _, _ := strings.Cut(text, "\n")
@@ -43,7 +43,7 @@ func flags(t *testing.T, binary string) facts {
 
 // addFlag records one line of the help. value is empty for a Boolean flag, and otherwise a default, a type, or a
 // placeholder.
-func (f facts) addFlag(name, short, value, help string) {
+func (f apiSurface) addFlag(name, short, value, help string) {
 	// Until 0.4, these flags' help showed an example as if it were the default. For pawl mcp, it was the default.
 	if regexp.MustCompile(`^pawl (\w+ --wait|mcp --timeout|mcp --repeat-within)$`).MatchString(name) {
 		if example := strings.TrimPrefix(value, "="); strings.HasPrefix(name, "pawl mcp") && example != "DURATION" {
@@ -67,7 +67,7 @@ func (f facts) addFlag(name, short, value, help string) {
 }
 
 // commandOutput returns the JSON that scripts get from the commands.
-func commandOutput(t *testing.T, binary string) facts {
+func commandOutput(t *testing.T, binary string) apiSurface {
 	return runSteps(t, binary, t.TempDir(), "PAWL_STORE=sqlite:pawl.db", []string{
 		"0 migrate",
 		"0 keys create grants.keys --json",
@@ -89,7 +89,7 @@ func commandOutput(t *testing.T, binary string) facts {
 }
 
 // approvalOutput is commandOutput for the commands that the first release lacks. $SEEN is the last value seen.
-func approvalOutput(t *testing.T, binary string) facts {
+func approvalOutput(t *testing.T, binary string) apiSurface {
 	const large = ` --for alice --kind payout --details {"amount":"900.00","currency":"USD"} --json`
 	folder := deploy(t, binary, "sqlite:pawl.db", approvalsConfig)
 	return runSteps(t, binary, folder, "PAWL_CONFIG=pawl.yaml", []string{
@@ -114,8 +114,8 @@ func approvalOutput(t *testing.T, binary string) facts {
 }
 
 // runSteps runs commands in a folder, with one more environment variable. Each step starts with its exit code.
-func runSteps(t *testing.T, binary, folder, variable string, steps []string) facts {
-	f := facts{}
+func runSteps(t *testing.T, binary, folder, variable string, steps []string) apiSurface {
+	f := apiSurface{}
 	var task, seen string
 	for i, line := range steps {
 		code, line, _ := strings.Cut(line, " ")

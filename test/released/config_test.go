@@ -10,13 +10,13 @@ import (
 )
 
 // configurationKeys returns each key of the configuration's schema, with the values that it accepts and its default.
-func configurationKeys(t *testing.T, binary string) facts {
-	f := facts{}
+func configurationKeys(t *testing.T, binary string) apiSurface {
+	f := apiSurface{}
 	f.addSchema("the key ", decode[map[string]any](t, output(t, command(t, "", binary, "check", "--print-schema"))))
 	return f
 }
 
-func (f facts) addSchema(name string, schema map[string]any) {
+func (f apiSurface) addSchema(name string, schema map[string]any) {
 	limits := map[string]any{} // they are one fact, so that a new limit is a change too
 	for keyword, value := range schema {
 		switch inner, nested := value.(map[string]any); {
@@ -46,14 +46,14 @@ func (f facts) addSchema(name string, schema map[string]any) {
 
 // testConfigurationValues: both versions read the same values from a file, and fill in the same defaults.
 func (v versions) testConfigurationValues(t *testing.T) {
-	folder, example := t.TempDir(), offline(t)(read(t, v.source, "deploy/pawl.yaml"))
+	folder, example := t.TempDir(), hostRewriter(t)(read(t, v.source, "deploy/pawl.yaml"))
 	files := map[string]string{
 		"smallest.yaml": "store: sqlite:pawl.db\ncredentials:\n  app: {token_file: app.token, rights: [audit]}\n",
 		"example.yaml":  example,
 		"all-keys.yaml": regexp.MustCompile(`(?m)^#(\w|  )`).ReplaceAllString(example, "$1"),
 	}
-	compare(t, v.released, v.current, func(t *testing.T, binary string) facts {
-		f := facts{}
+	compare(t, v.released, v.current, func(t *testing.T, binary string) apiSurface {
+		f := apiSurface{}
 		for name, text := range files {
 			c := command(t, folder, binary, "check", "--print-config", "--config", write(t, folder, name, text))
 			c.Env = append(c.Env, "PAWL_MONITORING_LISTEN=127.0.0.1:0")

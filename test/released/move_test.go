@@ -21,7 +21,7 @@ func (v versions) testMove(t *testing.T) {
 	}
 	folder := deploy(t, v.released, "sqlite:pawl.db", approvalsConfig)
 	older := serve(t, v.released, folder)
-	seen := leaveRequests(t, older, "old-")
+	seen := seedRequests(t, older, "old-")
 	target := v.move(t, folder, older)
 	finishRequests(t, serveOn(t, v.current, folder, target), "old-", seen)
 	if v.release.AtLeast(releasedtest.Third) {
@@ -41,8 +41,8 @@ func (v versions) moveFirstStore(t *testing.T) {
 func (v versions) moveThirdStore(t *testing.T) {
 	folder := deploy(t, v.released, "sqlite:pawl.db", thirdConfig)
 	older := serve(t, v.released, folder)
-	older.ask(t, http.StatusOK, "first", free)
-	older.ask(t, http.StatusOK, "second", free)
+	older.ask(t, http.StatusOK, "first", autoAmount)
+	older.ask(t, http.StatusOK, "second", autoAmount)
 	older.use(t, "first")
 	output(t, command(t, folder, v.released, "retain-keys", "mail.send", "24h", "--config", "pawl.yaml"))
 	target := v.move(t, folder, older)
@@ -52,7 +52,8 @@ func (v versions) moveThirdStore(t *testing.T) {
 		t.Errorf("the retention of mail.send, a table, or an index is missing:\n%s", report)
 	}
 	want := map[int]int{http.StatusOK: 4, http.StatusAccepted: 8}
-	got := askAtOnce(12, "burst", free, serveOn(t, v.current, folder, target), serveOn(t, v.released, folder, target))
+	got := askAtOnce(12, "burst", autoAmount, serveOn(t, v.current, folder, target),
+		serveOn(t, v.released, folder, target))
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("with 4 quota slots left, the responses by status (-want +got):\n%s", diff)
 	}

@@ -23,7 +23,7 @@ func testPerDay(t *testing.T, binary string) { // [Q12]
 		a, b := serve(t, binary, folder), serve(t, binary, folder)
 		want := map[int]int{http.StatusOK: 10, http.StatusAccepted: 40}
 		for _, when := range []string{"at first", "repeated at the other server"} {
-			if diff := cmp.Diff(want, askAtOnce(50, "payout", free, a, b)); diff != "" {
+			if diff := cmp.Diff(want, askAtOnce(50, "payout", autoAmount, a, b)); diff != "" {
 				t.Errorf("%s, the responses by status (-want +got):\n%s", when, diff)
 			}
 			a, b = b, a

@@ -26,8 +26,8 @@ func (v versions) testProviderFiles(t *testing.T) {
 	for _, file := range append(files, filepath.Join("testdata", "provider.yaml")) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
-			path := write(t, t.TempDir(), "provider.yaml", offline(t)(text))
-			compare(t, v.released, v.current, func(t *testing.T, binary string) facts {
+			path := write(t, t.TempDir(), "provider.yaml", hostRewriter(t)(text))
+			compare(t, v.released, v.current, func(t *testing.T, binary string) apiSurface {
 				return dryRun(t, binary, path)
 			})
 		})
@@ -35,9 +35,9 @@ func (v versions) testProviderFiles(t *testing.T) {
 }
 
 // dryRun returns a provider file's call and lookup, and the outcome of each scenario.
-func dryRun(t *testing.T, binary, path string) facts {
+func dryRun(t *testing.T, binary, path string) apiSurface {
 	report := output(t, command(t, "", binary, "provider", "test", path, "--json"))
-	f := facts{}
+	f := apiSurface{}
 	for i, section := range decode[[]struct{ Lines []string }](t, report) {
 		for _, line := range section.Lines {
 			result := dryRunResult.FindStringSubmatch(line)

@@ -187,14 +187,14 @@ func (p *proxy) checkReplay(t *testing.T, account, request string) {
 	}
 }
 
-// toolCalls are the IDs of the requests that leaveToolCalls leaves.
+// toolCalls are the IDs of the requests that seedToolCalls leaves.
 type toolCalls struct {
 	finished, waiting string
 	ranOnce, denied   string // the same call twice; the second request has a warning
 }
 
-// leaveToolCalls creates finished and pending calls, and stops the proxy. Approvers send their decisions to s.
-func leaveToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left toolCalls) {
+// seedToolCalls creates finished and pending calls, and stops the proxy. Approvers send their decisions to s.
+func seedToolCalls(t *testing.T, p *proxy, s *server, prefix string) (left toolCalls) {
 	left.ranOnce = p.hold(t, prefix+"again", "")
 	s.answer(t, "bob", left.ranOnce, true)
 	p.finish(t, prefix+"again")

@@ -73,10 +73,10 @@ func (v versions) lockOutSecond(t *testing.T, store string) { // [Q10]
 		t.Errorf("under a limit of 3, both versions together respond with %v", statuses)
 	}
 	newer.ask(t, http.StatusAccepted, "another rule", twoPeople)
-	older.ask(t, http.StatusOK, "before", free)
+	older.ask(t, http.StatusOK, "before", autoAmount)
 
 	must.Succeed(t, requireCounting(t, store))
-	r := older.sendOnce("", "alice", "/v1/approvals", fmt.Sprintf(`{"id": "after", %s}`, payout(free)))
+	r := older.sendOnce("", "alice", "/v1/approvals", fmt.Sprintf(`{"id": "after", %s}`, payout(autoAmount)))
 	if r.code/100 != 5 {
 		t.Errorf("after the rule, the released server responds to a free request with %v", r)
 	}

@@ -101,16 +101,16 @@ func eachRelease(t *testing.T, test func(t *testing.T, release releasedtest.Rele
 	}
 }
 
-// facts are what users can rely on, by name. A later version may add facts, but must keep each one.
-type facts map[string]string
+// apiSurface are what users can rely on, by name. A later version may add facts, but must keep each one.
+type apiSurface map[string]string
 
 // compare observes both versions. The paths are those of their binaries, or of their sources.
-func compare(t *testing.T, releasedPath, currentPath string, observe func(t *testing.T, path string) facts) {
+func compare(t *testing.T, releasedPath, currentPath string, observe func(t *testing.T, path string) apiSurface) {
 	checkKept(t, observe(t, releasedPath), observe(t, currentPath))
 }
 
 // checkKept reports each released fact that is gone or differs.
-func checkKept(t *testing.T, released, current facts) {
+func checkKept(t *testing.T, released, current apiSurface) {
 	t.Helper()
 	if len(released) == 0 {
 		t.Fatal("the test found nothing to compare")
@@ -134,7 +134,7 @@ var (
 )
 
 // add adds a fact for each value of a decoded document.
-func (f facts) add(name string, document any) {
+func (f apiSurface) add(name string, document any) {
 	f[name] = fmt.Sprintf("%T", document)
 	switch d := document.(type) {
 	case nil: // older versions print an empty list as null

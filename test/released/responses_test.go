@@ -90,16 +90,16 @@ const approvalRequests = `400 /v1/approvals {}
 200 /v1/operations.csv`
 
 // responses returns a server's actual responses to the requests, because the OpenAPI document could be wrong.
-func responses(t *testing.T, binary string) facts {
+func responses(t *testing.T, binary string) apiSurface {
 	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", plainConfig)), requests)
 }
 
-func approvalResponses(t *testing.T, binary string) facts {
+func approvalResponses(t *testing.T, binary string) apiSurface {
 	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", approvalsConfig)), approvalRequests)
 }
 
-func respond(t *testing.T, s *server, lines string) facts {
-	f := facts{}
+func respond(t *testing.T, s *server, lines string) apiSurface {
+	f := apiSurface{}
 	var task response
 	var seen string
 	for i, line := range strings.Split(lines, "\n") {
@@ -115,7 +115,7 @@ func respond(t *testing.T, s *server, lines string) facts {
 			"$SEEN", seen,
 			"$INTENT", `"intent": {"kind": "k", "details": {"n": 1}}`,
 			"$OTHER", `"intent": {"kind": "k", "details": {}}`,
-			"$SMALL", payout(free),
+			"$SMALL", payout(autoAmount),
 			"$LARGE", payout(twoPeople),
 		).Replace(request)
 		person, request, _ := strings.Cut(request, "/")
@@ -148,7 +148,7 @@ func respond(t *testing.T, s *server, lines string) facts {
 }
 
 // addColumns adds the name and the position of each column of a CSV export.
-func (f facts) addColumns(name, export string) {
+func (f apiSurface) addColumns(name, export string) {
 	header, _, _ := strings.Cut(export, "\n")
 	for i, column := range strings.Split(strings.TrimSpace(header), ",") {
 		f[fmt.Sprintf("%scolumn %d", name, i+1)] = column

@@ -92,7 +92,7 @@ var (
 func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, variables ...string) {
 	from := filepath.Join(v.source, "cmd", "pawl", "testdata", "script")
 	to := t.TempDir()
-	offline := offline(t)
+	offline := hostRewriter(t)
 	scripts, err := os.ReadDir(from)
 	must.Succeed(t, err)
 	for _, script := range scripts {

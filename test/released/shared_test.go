@@ -41,7 +41,7 @@ func (v versions) testStores(t *testing.T) {
 func (v versions) shareStore(t *testing.T, released, current programs, store string) {
 	folder := deploy(t, released.pawl, store, approvalsConfig)
 	older := installation{programs: released, store: store, folder: folder, server: serve(t, released.pawl, folder)}
-	left := older.leave(t, "old-")
+	left := older.seedWork(t, "old-")
 	before := contents(t, older.server)
 
 	newer := installation{programs: current, store: store, folder: folder, server: serve(t, current.pawl, folder)}
@@ -51,7 +51,7 @@ func (v versions) shareStore(t *testing.T, released, current programs, store str
 	newer.finish(t, left)
 
 	t.Run("both versions", v.mixed(func(t *testing.T) {
-		older.finish(t, newer.leave(t, "new-"))
+		older.finish(t, newer.seedWork(t, "new-"))
 		checkKept(t, contents(t, older.server), contents(t, newer.server))
 		checkInvalidatedApproval(t, older.server, newer.server)
 		if v.release == releasedtest.Second { // these tests are about features that it lacks
@@ -77,10 +77,10 @@ type work struct {
 	order  shopResponse
 }
 
-func (i installation) leave(t *testing.T, prefix string) work {
+func (i installation) seedWork(t *testing.T, prefix string) work {
 	w := work{prefix: prefix}
-	w.seen = leaveRequests(t, i.server, prefix)
-	w.calls = leaveToolCalls(t, i.proxy(t), i.server, prefix)
+	w.seen = seedRequests(t, i.server, prefix)
+	w.calls = seedToolCalls(t, i.proxy(t), i.server, prefix)
 	w.order = i.order(t, http.StatusCreated, prefix+"order", "book")
 	i.order(t, http.StatusCreated, prefix+"large", "large")
 	return w
@@ -133,9 +133,9 @@ func (i installation) order(t *testing.T, status int, key, body string) shopResp
 }
 
 // contents returns all requests, unused grants, operations, and histories of a store, with their IDs and times.
-func contents(t *testing.T, s *server) facts {
+func contents(t *testing.T, s *server) apiSurface {
 	t.Helper()
-	f := facts{}
+	f := apiSurface{}
 	get := func(path string) string {
 		body := s.expect(t, http.StatusOK, "carol", path, "").body
 		f.addExactly(path+": ", decode[any](t, body))
@@ -154,7 +154,7 @@ func contents(t *testing.T, s *server) facts {
 }
 
 // addExactly is add for a document whose IDs and times must stay the same.
-func (f facts) addExactly(name string, document any) {
+func (f apiSurface) addExactly(name string, document any) {
 	f[name] = fmt.Sprintf("%T", document)
 	switch d := document.(type) {
 	case map[string]any:

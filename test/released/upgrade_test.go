@@ -28,7 +28,7 @@ func (v versions) testRollingUpgrade(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) { v.upgrade(t, enginetest.Postgres.NewURL(t)) })
 	if needtest.Long() {
 		t.Run("pgbouncer", func(t *testing.T) {
-			server := pgtest.Start(t, pgtest.Newest(t), nil)
+			server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 			v.upgrade(t, server.Pooler(t, server.Database(t), "default_pool_size = 3"))
 		})
 	}

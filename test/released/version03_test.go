@@ -44,12 +44,12 @@ const thirdRequests = `400 /v1/tasks/reclaim {"under": {"key": "a"}, $INTENT}
 200 /v1/admin-log.csv
 200 /v1/exports {"of": "requests", "rows": 2}`
 
-func thirdResponses(t *testing.T, binary string) facts {
+func thirdResponses(t *testing.T, binary string) apiSurface {
 	return respond(t, serve(t, binary, deploy(t, binary, "sqlite:pawl.db", thirdConfig)), thirdRequests)
 }
 
 // thirdOutput is commandOutput for the commands and flags that are new in version 0.3.
-func thirdOutput(t *testing.T, binary string) facts {
+func thirdOutput(t *testing.T, binary string) apiSurface {
 	const large = ` --for alice --kind payout --details {"amount":"900.00","currency":"USD"} --json`
 	return runSteps(t, binary, deploy(t, binary, "sqlite:pawl.db", thirdConfig), "PAWL_CONFIG=pawl.yaml", []string{
 		"9 ask a" + large,
@@ -73,8 +73,8 @@ func (v versions) testFormat3(t *testing.T, store string) {
 		return output(t, command(t, folder, binary, append(args, "--config", "pawl.yaml")...))
 	}
 	older := serve(t, v.released, folder)
-	older.ask(t, http.StatusOK, "first", free)
-	older.ask(t, http.StatusOK, "second", free)
+	older.ask(t, http.StatusOK, "first", autoAmount)
+	older.ask(t, http.StatusOK, "second", autoAmount)
 	older.ask(t, http.StatusAccepted, "own", onePerson)
 	older.ask(t, http.StatusAccepted, "half", twoPeople)
 	older.answer(t, "bob", "half", true)
@@ -82,7 +82,7 @@ func (v versions) testFormat3(t *testing.T, store string) {
 	older.use(t, "first")
 	pawl(v.released, "retain-keys", "mail.send", "24h", "--by", "nina")
 
-	snapshot := func(s *server) facts {
+	snapshot := func(s *server) apiSurface {
 		f := contents(t, s)
 		f.addExactly("the audit log: ", decode[any](t, s.expect(t, http.StatusOK, "carol", "/v1/admin-log", "").body))
 		return f
@@ -110,7 +110,7 @@ func (v versions) testFormat3(t *testing.T, store string) {
 		t.Errorf("with one invalidated and one valid approval, the request is %s", got)
 	}
 	want := map[int]int{http.StatusOK: 4, http.StatusAccepted: 8}
-	if diff := cmp.Diff(want, askAtOnce(12, "burst", free, older, newer)); diff != "" {
+	if diff := cmp.Diff(want, askAtOnce(12, "burst", autoAmount, older, newer)); diff != "" {
 		t.Errorf("with 4 quota slots left, the responses by status (-want +got):\n%s", diff)
 	}
 }

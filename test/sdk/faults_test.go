@@ -19,7 +19,7 @@ const (
 const headStart = 3 * time.Second
 
 // lostOnce returns situations that each drop one request or one response of a common flow.
-func lostOnce() (rows []situation) {
+func lostOnce() (rows []scenario) {
 	for _, way := range []struct {
 		name  string
 		setup setup
@@ -39,10 +39,10 @@ func lostOnce() (rows []situation) {
 			}
 			return a
 		}
-		rows = append(rows, situation{name: "these are all requests " + way.name, play: func(w *world) {
+		rows = append(rows, scenario{name: "these are all requests " + way.name, play: func(w *world) {
 			var before int
 			begin(w, func() { before = len(w.proxy.seen()) })
-			w.ends("succeeded", 1)
+			w.wantOutcome("succeeded", 1)
 			// A busy server can make a client retry, reclaim, confirm, and read.
 			for _, step := range w.proxy.seen()[before:] {
 				if !slices.Contains(way.steps, step) &&
@@ -53,10 +53,10 @@ func lostOnce() (rows []situation) {
 		}})
 		for _, step := range way.steps {
 			for what, f := range map[string]fault{"request": loseRequest, "response": loseResponse} {
-				rows = append(rows, situation{
+				rows = append(rows, scenario{
 					name: fmt.Sprintf("%s, the %s of %s is lost", way.name, what, step),
 					kind: kind{short: step == "recover"}, // only the lease's end frees that task
-					play: func(w *world) { w.succeeds(begin(w, func() { w.proxy.first(1, step, f) })) },
+					play: func(w *world) { w.wantSuccess(begin(w, func() { w.proxy.first(1, step, f) })) },
 				})
 			}
 		}
@@ -64,13 +64,13 @@ func lostOnce() (rows []situation) {
 	return rows
 }
 
-func slowNetwork() []situation {
-	return []situation{
+func slowNetwork() []scenario {
+	return []scenario{
 		{name: "a task's response is cut off", play: func(w *world) {
 			a := w.approved(setup{find: true})
 			w.proxy.first(1, "tasks", cutResponse)
 			w.want(a.ask(), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a lost task is reclaimed from an overloaded server", play: func(w *world) { // [G2, G3]
 			a := w.approved(setup{find: true})
@@ -88,14 +88,14 @@ func slowNetwork() []situation {
 				return x.forward()
 			})
 			w.want(a.begin(command{Do: "ask", Wait: 100}).result(), "done", "Unavailable")
-			w.ends("succeeded", 1)
+			w.wantOutcome("succeeded", 1)
 		}},
 		{name: "a lost task is reclaimed after its caller gave up", play: func(w *world) { // [G3]
 			a := w.approved(setup{find: true})
 			w.cutAfterAdmission()
 			w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
 			w.proxy.clearFault()
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a worker waits until its own process was heard", kind: kind{short: true}, play: func(w *world) { // [G3]
 			a := w.approved(setup{find: true})
@@ -112,13 +112,13 @@ func slowNetwork() []situation {
 				}
 				return x.forward()
 			})
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a late permission is confirmed", play: func(w *world) { // [G1]
 			a := w.approved(setup{find: true})
 			w.proxy.first(1, "tasks", delayPermit)
 			w.want(a.ask(), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "permissions stay late, and not_sent is lost", play: func(w *world) { // [G3]
 			a := w.approved(setup{})
@@ -133,7 +133,7 @@ func slowNetwork() []situation {
 				return x.forward()
 			})
 			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
-			w.succeeds(a) // without a worker
+			w.wantSuccess(a) // without a worker
 		}},
 		{name: "no permission arrives within the lease", kind: kind{short: true}, play: func(w *world) { // [G3]
 			a := w.approved(setup{})
@@ -148,13 +148,13 @@ func slowNetwork() []situation {
 				return x.forward()
 			})
 			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a report outlasts a token that isn't accepted", play: func(w *world) {
 			a := w.approved(setup{})
 			w.proxy.first(2, "report", func(*exchange) *response { return problem(http.StatusUnauthorized, `{}`) })
 			w.want(a.do(command{Do: "ask"}), "done", "unknown")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a token that is rotated during the wait isn't a denial", play: func(w *world) { // [C2]
 			a := w.open(setup{})
@@ -199,7 +199,7 @@ func slowNetwork() []situation {
 				return x.forward()
 			})
 			w.want(a.do(command{Do: "ask"}), "waiting", "unknown")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 	}
 }
@@ -228,7 +228,7 @@ func (w *world) cutAfterAdmission() {
 	})
 }
 
-func crashes() []situation {
+func crashes() []scenario {
 	killedInTheCall := func(w *world, s setup) *app {
 		a := w.approved(setup{find: s.find, alone: true})
 		called, _ := w.provider.refundSlowly()
@@ -237,16 +237,16 @@ func crashes() []situation {
 		a.kill()
 		return w.open(s)
 	}
-	return []situation{
+	return []scenario{
 		{name: "the program is killed in the call, with a find", kind: kind{short: true}, play: func(w *world) {
 			a := killedInTheCall(w, setup{find: true})
 			w.want(a.do(command{Do: "ask"}), "unknown")
 			a.do(command{Do: "worker"})
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "the program is killed in the call, without a find", kind: kind{short: true}, play: func(w *world) {
 			a := killedInTheCall(w, setup{worker: true})
-			w.ends("needs_reconciliation", 1)
+			w.wantOutcome("needs_reconciliation", 1)
 			w.want(a.do(command{Do: "ask"}), "unknown")
 		}},
 		{name: "the program is killed before its permission", kind: kind{short: true}, play: func(w *world) {
@@ -263,7 +263,7 @@ func crashes() []situation {
 				return nil
 			})
 			a.begin(command{Do: "ask"})
-			w.until("the action is admitted", admitted.Load)
+			w.waitUntil("the action is admitted", admitted.Load)
 			a.kill()
 			w.proxy.CloseClientConnections()
 			w.proxy.set(func(x *exchange) *response {
@@ -272,7 +272,7 @@ func crashes() []situation {
 				}
 				return x.forward()
 			})
-			w.succeeds(w.open(setup{worker: true}))
+			w.wantSuccess(w.open(setup{worker: true}))
 		}},
 		{name: "the server is killed in the call", ownServer: true, play: func(w *world) {
 			a := w.approved(setup{})
@@ -283,7 +283,7 @@ func crashes() []situation {
 			release()
 			w.want(c.result(), "done", "unknown")
 			w.check(w.server.start())
-			w.succeeds(a) // without a find and a worker
+			w.wantSuccess(a) // without a find and a worker
 		}},
 		{name: "the server is killed after the admission", ownServer: true, play: func(w *world) {
 			a := w.approved(setup{find: true})
@@ -292,10 +292,10 @@ func crashes() []situation {
 				return w.forwardUntilAccepted(x)
 			})
 			c := a.begin(command{Do: "ask", Wait: 100})
-			w.until("the server is down", func() bool { return w.server.url() == "" })
+			w.waitUntil("the server is down", func() bool { return w.server.url() == "" })
 			w.check(w.server.start())
 			w.want(c.result(), "done", "Unavailable")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a slow store", ownServer: true, play: func(w *world) { // [G1, G3]
 			a := w.approved(setup{})
@@ -315,7 +315,7 @@ func crashes() []situation {
 				return x.forward()
 			})
 			w.want(a.ask(), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 	}
 }

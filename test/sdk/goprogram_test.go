@@ -54,7 +54,7 @@ func (g *goProgram) run() {
 		ctx, cancel := context.WithCancel(context.Background())
 		g.cancels.Store(c.Number, cancel)
 		go func() {
-			m := g.obey(ctx, c)
+			m := g.runCommand(ctx, c)
 			m.Number = c.Number
 			g.write(m)
 		}()
@@ -83,7 +83,7 @@ func (g *goProgram) open(c command, passive bool) message {
 	return failure(err)
 }
 
-func (g *goProgram) obey(ctx context.Context, c command) message {
+func (g *goProgram) runCommand(ctx context.Context, c command) message {
 	switch c.Do {
 	case "open":
 		return g.open(c, true)

@@ -47,8 +47,8 @@ func (p *provider) receive(call message, reply func(command)) {
 	}()
 }
 
-// will sets what the next calls of a function get. Later ones get the usual reply.
-func (p *provider) will(function string, scripts ...script) {
+// stubCalls sets what the next calls of a function get. Later ones get the usual reply.
+func (p *provider) stubCalls(function string, scripts ...script) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.scripts[function] = scripts
@@ -100,7 +100,7 @@ func (p *provider) refundThen(reply command) script {
 // refundSlowly makes the refund, and responds when release is called. called waits until the refund is made.
 func (p *provider) refundSlowly() (called, release func()) {
 	released := make(chan struct{})
-	p.will("perform", func(call message) command {
+	p.stubCalls("perform", func(call message) command {
 		reply := p.refund(call)
 		p.world.notifyWaiters()
 		select {
@@ -109,11 +109,11 @@ func (p *provider) refundSlowly() (called, release func()) {
 		}
 		return reply
 	})
-	called = func() { p.world.until("the provider is called", func() bool { return p.actions() > 0 }) }
+	called = func() { p.world.waitUntil("the provider is called", func() bool { return p.actions() > 0 }) }
 	return called, func() { close(released) }
 }
 
-func just(reply command) script { return func(message) command { return reply } }
+func fixedReply(reply command) script { return func(message) command { return reply } }
 
 // timeout is an error whose text must stay out of the log.
 func timeout() command { return command{Do: "fail", Reason: "no response for " + amount} }

@@ -14,9 +14,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// mixedSituations names the situations that run with packages and a server of different versions. The list is
+// mixedScenarios names the situations that run with packages and a server of different versions. The list is
 // fixed, because a new situation can be about a bug that a release still has.
-func mixedSituations() []string {
+func mixedScenarios() []string {
 	return []string{
 		"a request waits, and runs once after its yes",
 		"a caller waits for the yes",
@@ -106,11 +106,11 @@ func (s tools) compareTypes(t *testing.T, released, current string) {
 		"--skipLibCheck", "--typeRoots", filepath.Join(s.nodeModules, "@types"), "--types", "node", "api.ts")
 }
 
-// runMixed runs mixedSituations with the packages of a project, on the server of a binary.
+// runMixed runs mixedScenarios with the packages of a project, on the server of a binary.
 func (s tools) runMixed(t *testing.T, project, binary string) {
 	r := &rig{tools: s, binary: binary, traffic: &traffic{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}}
 	defer r.traffic.CloseIdleConnections()
-	rows := situations()
+	rows := scenarios()
 	kinds := map[string]kind{}
 	var subtests []func()
 	for _, l := range s.languages(t, project) {
@@ -118,8 +118,8 @@ func (s tools) runMixed(t *testing.T, project, binary string) {
 			continue
 		}
 		shared := r.start(t, l)
-		for _, name := range mixedSituations() {
-			i := slices.IndexFunc(rows, func(row situation) bool { return row.name == name })
+		for _, name := range mixedScenarios() {
+			i := slices.IndexFunc(rows, func(row scenario) bool { return row.name == name })
 			if i < 0 {
 				t.Fatalf("no situation has the name %q", name)
 			}

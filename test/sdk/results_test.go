@@ -10,8 +10,8 @@ import (
 )
 
 // results returns the situations about fields that only the packages have.
-func results() []situation {
-	rows := []situation{
+func results() []scenario {
+	rows := []scenario{
 		{name: "the reason of a denial", play: func(w *world) {
 			a := w.open(setup{})
 			a.wantReason("approval_pending", "", "ask", "status")
@@ -30,13 +30,13 @@ func results() []situation {
 			a.wantReason("revoked", "", "ask", "status")
 		}},
 		{name: "the reason of a declined call", play: func(w *world) {
-			w.provider.will("perform", func(message) command { return command{Do: "refuse", Reason: "closed"} })
+			w.provider.stubCalls("perform", func(message) command { return command{Do: "refuse", Reason: "closed"} })
 			w.approved(setup{}).wantReason("failed", "bob", "ask", "ask", "status")
 		}},
 		{name: "the reason of an escalation", play: func(w *world) {
-			w.provider.will("perform", w.provider.refundThen(command{Do: "fail", Reason: "reset"}))
+			w.provider.stubCalls("perform", w.provider.refundThen(command{Do: "fail", Reason: "reset"}))
 			a := w.approved(setup{worker: true})
-			w.ends("needs_reconciliation", 1)
+			w.wantOutcome("needs_reconciliation", 1)
 			a.wantReason("needs_reconciliation", "bob", "ask", "status")
 		}},
 		{name: "a worker's call is running, and has the request ID", play: func(w *world) {
@@ -45,7 +45,7 @@ func results() []situation {
 			called()
 			a.wantReason("running", "bob", "ask", "status")
 			release()
-			w.succeeds(a)
+			w.wantSuccess(a)
 			a.wantReason("", "bob", "ask", "status")
 			if got := w.provider.callsOf("perform")[0].RequestID; got != w.id("17") {
 				w.failf("the function got the request ID %q", got)
@@ -60,19 +60,20 @@ func results() []situation {
 }
 
 // refundStatuses returns the situations about refunds that are pending, have failed, or were returned.
-func refundStatuses() []situation {
+func refundStatuses() []scenario {
 	pending := command{Do: "pend", Reason: "gid://shop/Refund/1"}
 	bare := func(status string) command {
 		return command{Do: "return", Value: details{"id": "re_1", "order": "17", "amount": amount, "status": status}}
 	}
-	return []situation{
+	return []scenario{
 		{name: "a pending refund is never called again", kind: kind{idempotent: true}, play: func(w *world) { // [G7]
-			w.provider.will("find", just(command{Do: "return"}), just(pending))
-			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, w.provider.refundThen(pending)))
+			w.provider.stubCalls("find", fixedReply(command{Do: "return"}), fixedReply(pending))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true},
+				w.provider.refundThen(pending)))
 		}},
 		{name: "a pending refund without find awaits its webhook", play: func(w *world) {
 			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(pending))
-			w.until("a second takeover", func() bool {
+			w.waitUntil("a second takeover", func() bool {
 				history, err := w.adminClient().History(w.ctx, w.operation().ID)
 				w.check(err)
 				return strings.Count(fmt.Sprint(history.Events), "takeover") >= 2
@@ -80,21 +81,21 @@ func refundStatuses() []situation {
 			a.wantText("unknown", "pending at the provider")
 		}},
 		{name: "a bare refund that is pending or failed isn't done", play: func(w *world) {
-			w.provider.will("find", just(bare("PENDING")), just(bare("canceled")))
-			w.succeeds(w.startWithUnknownOutcome(setup{find: true}, w.provider.refundThen(bare("failed"))))
+			w.provider.stubCalls("find", fixedReply(bare("PENDING")), fixedReply(bare("canceled")))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true}, w.provider.refundThen(bare("failed"))))
 		}},
 		{name: "a bare pending refund is never called again", kind: kind{idempotent: true}, play: func(w *world) {
-			w.provider.will("find", just(command{Do: "return"}))
+			w.provider.stubCalls("find", fixedReply(command{Do: "return"}))
 			call := w.provider.refundThen(bare("pending"))
-			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, call))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, call))
 		}},
 		{name: "an error that is returned instead of raised isn't a success", play: func(w *world) {
 			call := w.provider.refundThen(command{Do: "return a refusal"})
-			w.succeeds(w.startWithUnknownOutcome(setup{find: true}, call))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true}, call))
 		}},
 		{name: "a returned refund is visible", play: func(w *world) {
 			a := w.approved(setup{worker: true})
-			op := w.ends("succeeded", 1)
+			op := w.wantOutcome("succeeded", 1)
 			shop, err := remote.New(w.server.url(), appToken, nil, nil)
 			w.check(err)
 			err = shop.Observe(w.ctx, op.ID, api.Observation{

@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// situation is one row of the table. Besides what it checks itself, each row fails after a second action, a call
+// scenario is one row of the table. Besides what it checks itself, each row fails after a second action, a call
 // without a call permit, or a secret in a log or an error.
-type situation struct {
+type scenario struct {
 	name      string
 	kind      kind
 	ownServer bool
@@ -30,14 +30,14 @@ const (
 	typescript  = "TypeScript"
 )
 
-func situations() []situation {
+func scenarios() []scenario {
 	// The slowest situations come first.
 	return slices.Concat(
 		slowNetwork(), crashes(), lostOnce(), lookups(), workers(), outcomes(), callers(), requests(), results())
 }
 
-func requests() []situation {
-	return []situation{
+func requests() []scenario {
+	return []scenario{
 		{name: "a request waits, and runs once after its yes", play: func(w *world) {
 			a := w.approved(setup{find: true})
 			w.want(a.do(command{Do: "status"}), "waiting")
@@ -46,7 +46,7 @@ func requests() []situation {
 			}
 			w.want(a.ask(), "done")
 			w.want(a.do(command{Do: "status"}), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 			call := w.provider.callsOf("perform")[0]
 			if call.Key != w.operation().ID || call.User != w.user() || call.Details["amount"] != amount {
 				w.failf("the function got %+v", call)
@@ -64,17 +64,17 @@ func requests() []situation {
 					return x.forward()
 				})
 				w.want(a.ask(), "done")
-				w.succeeds(a)
+				w.wantSuccess(a)
 			},
 		},
 		{name: "a caller waits for the yes", play: func(w *world) {
 			a := w.open(setup{})
 			w.want(a.do(command{Do: "ask"}), "waiting")
 			waiting := a.begin(command{Do: "ask", Wait: 100})
-			w.until("the caller waits", func() bool { return w.proxy.count("approvals") > 1 })
+			w.waitUntil("the caller waits", func() bool { return w.proxy.count("approvals") > 1 })
 			w.check(w.answer("bob", "17", true))
 			w.want(waiting.result(), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "closing ends a wait", play: func(w *world) {
 			a := w.open(setup{})
@@ -89,10 +89,10 @@ func requests() []situation {
 				return nil
 			})
 			waiting := a.begin(command{Do: "ask", Wait: 100})
-			w.until("the caller waits", func() bool { return w.proxy.count("read") > 0 })
+			w.waitUntil("the caller waits", func() bool { return w.proxy.count("read") > 0 })
 			a.do(command{Do: "close"})
 			w.want(waiting.result(), "waiting")
-			w.until("the request has ended", gaveUp.Load)
+			w.waitUntil("the request has ended", gaveUp.Load)
 		}},
 		{
 			name: "a wait doesn't renew an expired request",
@@ -118,7 +118,7 @@ func requests() []situation {
 				w.failf("the text lacks the lead's reason: %s", m.Text)
 			}
 			w.want(a.do(command{Do: "status"}), "refused")
-			w.ends("revoked", 0)
+			w.wantOutcome("revoked", 0)
 		}},
 		{name: "a lead can't approve their own request", play: func(w *world) {
 			a := w.open(setup{})
@@ -132,7 +132,7 @@ func requests() []situation {
 			a := w.approved(setup{})
 			w.want(a.do(command{Do: "withdraw"}), "refused")
 			w.want(a.ask(), "refused")
-			w.ends("revoked", 0)
+			w.wantOutcome("revoked", 0)
 		}},
 		{name: "a withdrawal after the action", play: func(w *world) {
 			a := w.approved(setup{})
@@ -145,7 +145,7 @@ func requests() []situation {
 			w.want(a.do(command{Do: "status", Tenant: "another"}), "nothing")
 			w.want(a.do(command{Do: "status"}), "waiting")
 			w.want(a.ask(), "done")
-			if op := w.ends("succeeded", 1); op.Tenant != w.tenant ||
+			if op := w.wantOutcome("succeeded", 1); op.Tenant != w.tenant ||
 				w.provider.callsOf("perform")[0].Tenant != w.tenant {
 				w.failf("the operation or its call lacks the tenant")
 			}
@@ -158,7 +158,7 @@ func requests() []situation {
 			}
 			w.want(a.do(command{Do: "once", Details: details{"order": "17", "amount": "1.00"}}), "Reused")
 			w.want(a.do(command{Do: "ask", ID: "18"}), "NotAllowed")
-			w.ends("succeeded", 1)
+			w.wantOutcome("succeeded", 1)
 		}},
 		{name: "an approval covers nothing else", play: func(w *world) {
 			a := w.approved(setup{})
@@ -166,7 +166,7 @@ func requests() []situation {
 			w.want(a.do(command{Do: "ask", Details: details{"order": "17", "amount": "9999.00"}}), "Reused")
 			w.want(a.do(command{Do: "ask", User: "mallory"}), "Reused")
 			w.want(a.ask(), "done")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a wrong token is no doubt", play: func(w *world) {
 			a := w.approved(setup{})
@@ -176,8 +176,8 @@ func requests() []situation {
 	}
 }
 
-func callers() []situation {
-	return []situation{
+func callers() []scenario {
+	return []scenario{
 		{name: "a race over two processes", play: func(w *world) {
 			apps := []*app{w.approved(setup{find: true}), w.open(setup{alone: true})}
 			called, release := w.provider.refundSlowly()
@@ -186,12 +186,12 @@ func callers() []situation {
 				calls = append(calls, apps[i%2].begin(command{Do: "ask", Wait: 100}))
 			}
 			called()
-			w.until("the others wait for the outcome", func() bool { return w.proxy.count("tasks") >= len(calls) })
+			w.waitUntil("the others wait for the outcome", func() bool { return w.proxy.count("tasks") >= len(calls) })
 			release()
 			for _, c := range calls {
 				w.want(c.result(), "done")
 			}
-			w.succeeds(apps[0])
+			w.wantSuccess(apps[0])
 		}},
 		{name: "a caller leaves during the call", except: []string{pythonSync}, play: func(w *world) {
 			a := w.approved(setup{})
@@ -202,7 +202,7 @@ func callers() []situation {
 			w.want(c.result(), "CancelledError", "AbortError", "unknown")
 			w.want(a.do(command{Do: "ask"}), "unknown")
 			release()
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "a canceled wait closes its connection", except: []string{golang, pythonSync}, play: func(w *world) {
 			a := w.open(setup{})
@@ -217,10 +217,10 @@ func callers() []situation {
 				return nil
 			})
 			c := a.begin(command{Do: "ask", Wait: 100})
-			w.until("the caller waits", func() bool { return w.proxy.count("read") > 0 })
+			w.waitUntil("the caller waits", func() bool { return w.proxy.count("read") > 0 })
 			a.write(command{Cancel: c.number})
 			w.want(c.result(), "CancelledError", "AbortError")
-			w.until("the poll has ended", ended.Load)
+			w.waitUntil("the poll has ended", ended.Load)
 		}},
 		{name: "a redirect gets no token", except: []string{golang}, play: func(w *world) {
 			w.proxy.set(func(*exchange) *response {
@@ -248,30 +248,30 @@ func callers() []situation {
 	}
 }
 
-func outcomes() []situation {
-	return []situation{
+func outcomes() []scenario {
+	return []scenario{
 		{name: "the provider refuses", play: func(w *world) {
 			a := w.approved(setup{find: true})
-			w.provider.will("perform",
-				just(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
+			w.provider.stubCalls("perform",
+				fixedReply(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
 			for range 2 {
 				if m := w.want(a.ask(), "refused"); !strings.Contains(m.Text, "closed") {
 					w.failf("the text lacks the provider's reason: %s", m.Text)
 				}
 			}
-			w.ends("failed", 0)
+			w.wantOutcome("failed", 0)
 		}},
 		{name: "a call that wasn't sent is made again", play: func(w *world) {
 			a := w.approved(setup{})
-			w.provider.will("perform", just(command{Do: "not send", Reason: "no connection"}))
+			w.provider.stubCalls("perform", fixedReply(command{Do: "not send", Reason: "no connection"}))
 			w.want(a.do(command{Do: "ask"}), "waiting")
 			a.do(command{Do: "worker"})
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 		{name: "each result is a success", kind: kind{rule: "none"}, play: func(w *world) {
 			a := w.open(setup{})
 			run := func(order string, reply command) (first, repeated any) {
-				w.provider.will("perform", w.provider.refundThen(reply))
+				w.provider.stubCalls("perform", w.provider.refundThen(reply))
 				c := command{Do: "once", ID: order, Wait: 100}
 				return w.want(a.do(c), "done").Value, w.want(a.do(c), "done").Value
 			}
@@ -295,23 +295,23 @@ func outcomes() []situation {
 		}},
 		{name: "an error without a find goes to a person", play: func(w *world) {
 			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
-			w.ends("needs_reconciliation", 1)
+			w.wantOutcome("needs_reconciliation", 1)
 			w.want(a.do(command{Do: "ask"}), "unknown")
 		}},
 		{name: "an idempotent call is repeated with its key", kind: kind{idempotent: true}, play: func(w *world) {
-			w.succeeds(w.startWithUnknownOutcome(setup{idempotent: true}, just(timeout())))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{idempotent: true}, fixedReply(timeout())))
 			if calls := w.provider.callsOf("perform"); len(calls) != 2 || calls[0].Key != calls[1].Key {
 				w.failf("the calls were %+v", calls)
 			}
 		}},
 		{name: "only the server's promise allows a second call", play: func(w *world) {
 			w.startWithUnknownOutcome(setup{idempotent: true}, w.provider.refundThen(timeout()))
-			w.ends("needs_reconciliation", 1)
+			w.wantOutcome("needs_reconciliation", 1)
 		}},
 		{name: "a refusal of the second call goes to a person", kind: kind{idempotent: true}, play: func(w *world) {
 			a := w.startWithUnknownOutcome(setup{idempotent: true},
-				w.provider.refundThen(timeout()), just(command{Do: "refuse", Reason: "no"}))
-			w.ends("needs_reconciliation", 1)
+				w.provider.refundThen(timeout()), fixedReply(command{Do: "refuse", Reason: "no"}))
+			w.wantOutcome("needs_reconciliation", 1)
 			w.want(a.do(command{Do: "ask"}), "unknown")
 		}},
 	}
@@ -320,32 +320,34 @@ func outcomes() []situation {
 // startWithUnknownOutcome lets the first call end without an outcome, and then starts a worker.
 func (w *world) startWithUnknownOutcome(s setup, calls ...script) *app {
 	a := w.approved(s)
-	w.provider.will("perform", calls...)
+	w.provider.stubCalls("perform", calls...)
 	w.want(a.do(command{Do: "ask"}), "unknown")
 	a.do(command{Do: "worker"})
 	return a
 }
 
-func lookups() []situation {
+func lookups() []scenario {
 	found := func(status string, amount any) script {
 		d := details{"order": "17", "amount": amount}
-		return just(command{Do: "find", Status: status, Details: d, Value: details{"id": refundID}, Reason: "declined"})
+		return fixedReply(command{
+			Do: "find", Status: status, Details: d, Value: details{"id": refundID}, Reason: "declined",
+		})
 	}
-	row := func(name, status string, actions int, answers ...script) situation {
-		return situation{name: name, play: func(w *world) {
-			w.provider.will("find", answers...)
-			first := just(timeout())
+	row := func(name, status string, actions int, answers ...script) scenario {
+		return scenario{name: name, play: func(w *world) {
+			w.provider.stubCalls("find", answers...)
+			first := fixedReply(timeout())
 			if actions > 0 {
 				first = w.provider.refundThen(timeout())
 			}
 			w.startWithUnknownOutcome(setup{find: true}, first)
-			w.ends(status, actions)
+			w.wantOutcome(status, actions)
 			if n := len(w.provider.callsOf("find")); n < len(answers) {
 				w.failf("a wrong outcome: the operation ended after %d of %d lookups", n, len(answers))
 			}
 		}}
 	}
-	return []situation{
+	return []scenario{
 		row("find has the record", "succeeded", 1),
 		row("find has the amount as a number", "succeeded", 1, found("done", 731.25)),
 		row("find doesn't know the amount", "succeeded", 1, found("done", nil)),
@@ -353,25 +355,25 @@ func lookups() []situation {
 		row("find has another amount", "conflict", 1, found("done", "73.12")),
 		row("find has a failure without the amount", "needs_reconciliation", 0, found("refused", nil)),
 		row("find has no final outcome yet", "succeeded", 1, found("unknown", amount), found("done", amount)),
-		row("find fails at first", "succeeded", 1, just(timeout()), just(command{Do: "refuse", Reason: "404"}), found("done", amount)),
-		row("find returns an empty list", "failed", 0, just(command{Do: "return", Value: []any{}}), found("refused", amount)),
-		row("the call reaches the provider late", "succeeded", 1, just(command{Do: "return"}), just(command{Do: "return"})),
+		row("find fails at first", "succeeded", 1, fixedReply(timeout()), fixedReply(command{Do: "refuse", Reason: "404"}), found("done", amount)),
+		row("find returns an empty list", "failed", 0, fixedReply(command{Do: "return", Value: []any{}}), found("refused", amount)),
+		row("the call reaches the provider late", "succeeded", 1, fixedReply(command{Do: "return"}), fixedReply(command{Do: "return"})),
 		{name: "find has nothing, and the call is idempotent", kind: kind{idempotent: true}, play: func(w *world) {
-			w.succeeds(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, just(timeout())))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, fixedReply(timeout())))
 		}},
 		{name: "lookups go on while a person decides", play: func(w *world) { // [G5]
 			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
-			w.ends("needs_reconciliation", 1)
+			w.wantOutcome("needs_reconciliation", 1)
 			w.want(w.open(setup{find: true}).do(command{Do: "recover"}), "nothing")
-			w.succeeds(a)
+			w.wantSuccess(a)
 		}},
 	}
 }
 
-func workers() []situation {
-	return []situation{
+func workers() []scenario {
+	return []scenario{
 		{name: "a worker starts what its asker left", play: func(w *world) {
-			w.succeeds(w.approved(setup{worker: true}))
+			w.wantSuccess(w.approved(setup{worker: true}))
 		}},
 		{name: "one pass finishes more actions than it has slots", play: func(w *world) {
 			a := w.open(setup{})
@@ -395,16 +397,16 @@ func workers() []situation {
 				<-hanging
 				return command{Do: "return"}
 			}
-			w.provider.will("perform", slices.Repeat([]script{hang}, 16)...)
+			w.provider.stubCalls("perform", slices.Repeat([]script{hang}, 16)...)
 			for i := range 16 {
 				w.want(a.do(command{Do: "ask", Kind: w.kind + other, ID: fmt.Sprint(i)}), "waiting")
 				w.check(w.answer("bob", fmt.Sprint(i), true))
 			}
 			a.do(command{Do: "worker"})
-			w.until("all slots are taken", func() bool { return len(w.provider.callsOf("perform")) == 16 })
+			w.waitUntil("all slots are taken", func() bool { return len(w.provider.callsOf("perform")) == 16 })
 			w.want(a.do(command{Do: "ask"}), "waiting")
 			w.check(w.answer("bob", "17", true))
-			w.until("the other kind runs", func() bool { return w.provider.actions() == 1 })
+			w.waitUntil("the other kind runs", func() bool { return w.provider.actions() == 1 })
 		}},
 		{name: "a worker ends cleanly after SIGTERM", play: func(w *world) {
 			a := w.approved(setup{alone: true})

@@ -61,7 +61,7 @@ func TestClientsRunActionsAtMostOnce(t *testing.T) {
 	r.binary = releasedtest.Build(t, releasedtest.Root(t))
 	r.project = r.newProject(t)
 
-	rows, languages := situations(), r.languages(t, r.project)
+	rows, languages := scenarios(), r.languages(t, r.project)
 	kinds := kindsOfLanguageTests()
 	var subtests []func()
 	add := func(name string, k kind, test func(t *testing.T, kind string)) {
@@ -129,7 +129,7 @@ func (r *rig) start(t *testing.T, l language) *program {
 	return p
 }
 
-func (r *rig) world(t *testing.T, l language, shared *program, row situation, name string) *world {
+func (r *rig) world(t *testing.T, l language, shared *program, row scenario, name string) *world {
 	w := &world{
 		ctx:         t.Context(),
 		language:    l,
@@ -150,7 +150,7 @@ func (r *rig) world(t *testing.T, l language, shared *program, row situation, na
 }
 
 // checkMutantFails shows that a situation fails for a patched copy of a package.
-func (r *rig) checkMutantFails(t *testing.T, m mutant, p patch, row situation, kind string) {
+func (r *rig) checkMutantFails(t *testing.T, m mutant, p patch, row scenario, kind string) {
 	project := t.TempDir()
 	must.Succeed(t, os.CopyFS(project, os.DirFS(r.project)))
 	file := filepath.Join(project, pythonPackage, p.file)

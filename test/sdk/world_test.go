@@ -119,8 +119,8 @@ func (w *world) notifyWaiters() {
 	w.change = make(chan struct{})
 }
 
-// until waits for a condition that a request or a call brings about.
-func (w *world) until(what string, holds func() bool) {
+// waitUntil waits for a condition that a request or a call brings about.
+func (w *world) waitUntil(what string, holds func() bool) {
 	for limit := time.After(w.stepTimeout); ; {
 		w.mu.Lock()
 		change := w.change
@@ -307,14 +307,14 @@ func (w *world) operation() admin.Operation {
 	return list.Operations[0].Read()
 }
 
-// ends waits until no process works on the operation any more, and checks its status and the provider's books.
-func (w *world) ends(status string, actions int) admin.Operation {
+// wantOutcome waits until no process works on the operation any more, and checks its status and the provider's books.
+func (w *world) wantOutcome(status string, actions int) admin.Operation {
 	var op admin.Operation
 	if w.endsWithin > 0 {
 		w.stepTimeout = w.endsWithin
 	}
 	read := int64(-1)
-	w.until("the operation ends", func() bool {
+	w.waitUntil("the operation ends", func() bool {
 		if writes := w.proxy.writes.Load(); writes > read {
 			read = writes
 			op = w.operation()
@@ -336,9 +336,9 @@ func (w *world) ends(status string, actions int) admin.Operation {
 	return op
 }
 
-// succeeds checks that the action ran once, and that the requester gets its result.
-func (w *world) succeeds(a *app) {
-	w.ends("succeeded", 1)
+// wantSuccess checks that the action ran once, and that the requester gets its result.
+func (w *world) wantSuccess(a *app) {
+	w.wantOutcome("succeeded", 1)
 	value, _ := w.want(a.ask(), "done").Value.(details)
 	if value["id"] != refundID {
 		w.failf("the caller got the result %v", value)

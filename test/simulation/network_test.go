@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// A fate is what happens to one request and its response.
-type fate struct {
+// A callFault is what happens to one request and its response.
+type callFault struct {
 	subject                     string // under which the history logs the message
 	requestDelay, responseDelay time.Duration
 	requestLost, responseLost   bool
@@ -28,14 +28,14 @@ const (
 	maxDelay   = time.Minute
 )
 
-// chooseFate decides the fate of a message from p, and logs any fault. o is nil if the message isn't about one order.
-func (p *process) chooseFate(o *order, message string, latency time.Duration) fate {
+// chooseFault decides the fate of a message from p, and logs any fault. o is nil if the message isn't about one order.
+func (p *process) chooseFault(o *order, message string, latency time.Duration) callFault {
 	w := p.world
 	subject, delayed := everyone, &p.delayed
 	if o != nil {
 		subject, delayed = o.name, &o.delayed
 	}
-	f := fate{subject: subject, requestDelay: w.rng.upTo(latency), responseDelay: w.rng.upTo(latency)}
+	f := callFault{subject: subject, requestDelay: w.rng.upTo(latency), responseDelay: w.rng.upTo(latency)}
 	if w.faultChance(w.scenario.lossPercent) {
 		switch w.rng.below(6) {
 		case 0:
@@ -64,7 +64,7 @@ func (p *process) chooseFate(o *order, message string, latency time.Duration) fa
 
 // exchange sends a request from p, and reports whether its response arrived. As on a real network, the receiver handles
 // the request even if the sender has timed out or crashed in the meantime.
-func exchange[T any](ctx context.Context, p *process, f fate, handle func() T) (response T, arrived bool) {
+func exchange[T any](ctx context.Context, p *process, f callFault, handle func() T) (response T, arrived bool) {
 	p.paused.await()
 	if p.dead.Load() || f.requestLost || ctx.Err() != nil {
 		wait.Sleep(ctx, f.requestDelay)
@@ -122,7 +122,7 @@ func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	sender := origin{process: p.from, sentAt: time.Now()}
 	message := r.Method + " " + path.Base(r.URL.Path)
-	f := p.from.chooseFate(orderOf(r.Context()), message, maxLatency)
+	f := p.from.chooseFault(orderOf(r.Context()), message, maxLatency)
 	if until, ok := r.Context().Value(stalledUntilKey{}).(time.Time); ok {
 		switch message {
 		case "POST start":

@@ -220,7 +220,7 @@ func (p *process) handlers() []pawl.Handler {
 			}
 		}
 		var handler pawl.Handler
-		core.SealInto(&handler, inner)
+		core.WrapInto(&handler, inner)
 		handlers = append(handlers, handler)
 	}
 	return handlers

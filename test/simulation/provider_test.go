@@ -85,7 +85,7 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 		w.locked(func() { o.sentCalls-- })
 		return rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: pick(w.rng, 0, 0, 20*time.Second)}, nil
 	}
-	f := w.chooseProviderFate()
+	f := w.chooseProviderFault()
 	if w.scenario.pauses && w.faultChance(15) {
 		w.later(3*time.Second, func() { p.pause(w.rng.upTo(time.Minute)) })
 	}
@@ -102,8 +102,8 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 	return outcome, nil
 }
 
-func (w *world) chooseProviderFate() fate {
-	f := fate{
+func (w *world) chooseProviderFault() callFault {
+	f := callFault{
 		requestDelay:  w.rng.upTo(3 * time.Second),
 		responseDelay: w.rng.upTo(3 * time.Second),
 		requestLost:   w.faultChance(10),
@@ -171,7 +171,7 @@ func (w *world) completePayment(o *order, p *payment) {
 func (p *process) lookUp(ctx context.Context, id driver.OperationID) (driver.Intent, rules.Outcome, error) {
 	w := p.world
 	o := w.orderOfID(id)
-	f := p.chooseFate(o, "a lookup", time.Second)
+	f := p.chooseFault(o, "a lookup", time.Second)
 	f.requestLost = f.requestLost || f.rejected || w.providerDown.isActive()
 	outcome, arrived := exchange(ctx, p, f, func() rules.Outcome {
 		w.mu.Lock()

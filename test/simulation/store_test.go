@@ -42,7 +42,7 @@ func callStore[T any](
 	if w.scenario.slowStore && !w.healed.Load() {
 		latency = w.timings.StoreCallTimeout / 2
 	}
-	f := l.from.chooseFate(cmp.Or(w.orderOfID(id), orderOf(ctx)), name, latency)
+	f := l.from.chooseFault(cmp.Or(w.orderOfID(id), orderOf(ctx)), name, latency)
 	if w.storeDown.isActive() { // the call fails at once, or hangs
 		f.requestLost, f.requestDelay = true, pick(w.rng, maxLatency, time.Until(w.storeDown.time()))
 	}

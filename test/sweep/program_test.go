@@ -42,7 +42,7 @@ type program struct {
 }
 
 func (s *server) python(t *testing.T, environment string) string {
-	return agenttest.Installed(t, s.root, environment) + "/bin/python"
+	return agenttest.RequireEnv(t, s.root, environment) + "/bin/python"
 }
 
 func (s *server) pythonEnv() []string {
@@ -52,8 +52,8 @@ func (s *server) pythonEnv() []string {
 
 // node returns the arguments that run a file of the TypeScript project.
 func (s *server) node(t *testing.T, file string) []string {
-	node := agenttest.Installed(t, s.root, "node") + "/bin/node"
-	agenttest.Installed(t, s.root, "npm") // each flow must skip, not only the one that compiles
+	node := agenttest.RequireEnv(t, s.root, "node") + "/bin/node"
+	agenttest.RequireEnv(t, s.root, "npm") // each flow must skip, not only the one that compiles
 	s.compile.Do(func() {
 		s.project = agenttest.TypeScript(t, s.root, s.dir)
 		text, err := os.ReadFile(filepath.Join(s.root, "test/sdk/programs/program.mjs"))

@@ -99,18 +99,18 @@ func (j job) work(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	bank, kinds := rpc.NewClient(inherited(4)), []string{kept, forgotten, reviewed, counted}
+	bank, kinds := rpc.NewClient(inherited(4)), []string{dedupKind, noDedupKind, approvalKind, quotaKind}
 	if j.Mistakes {
 		kinds = slices.DeleteFunc(slices.Collect(maps.Keys(injectedBugs())), func(kind string) bool {
 			return kind == disowned
 		})
-		kinds = append(kinds, counted)
+		kinds = append(kinds, quotaKind)
 	}
 	var handlers []pawl.Handler
 	for _, kind := range kinds {
-		handlers = append(handlers, pawl.Handle(finder{teller{kind: kind, bank: bank}}))
+		handlers = append(handlers, pawl.Handle(finder{bankHandler{kind: kind, bank: bank}}))
 	}
-	withoutFind := pawl.Handle(teller{kind: blind, bank: bank})
+	withoutFind := pawl.Handle(bankHandler{kind: noFindKind, bank: bank})
 	// OnEvent must not wait. In a burst, hundreds of goroutines queue up for the bank's connection.
 	notes := make(chan Note, maxNotes)
 	var passing sync.WaitGroup
@@ -131,12 +131,12 @@ func (j job) work(ctx context.Context) (err error) {
 		handlers = append(handlers, withoutFind)
 		if j.Mistakes {
 			d.store = buggyStore{Store: d.store, Approver: d.store.(driver.Approver), Counter: d.store.(driver.Counter)}
-			handlers = append(handlers, pawl.Handle(teller{kind: disowned, bank: bank}))
+			handlers = append(handlers, pawl.Handle(bankHandler{kind: disowned, bank: bank}))
 		}
 		d.gate, err = pawl.New(ctx, d.store, &pawl.Config{Logger: quiet, OnEvent: onEvent}, handlers...)
 	}
 	if err == nil {
-		d.office, err = d.openOffice(ctx, j.PerDay)
+		d.office, err = d.openApprovals(ctx, j.PerDay)
 	}
 	if err == nil {
 		serve(d, inherited(3))
@@ -260,7 +260,7 @@ func (d Desk) do(ctx context.Context, q Question) (Answer, error) {
 		return Answer{State: succeeded, Text: q.Credit}, d.gate.Observe(ctx, seen)
 	case ask:
 		return d.request(ctx, t)
-	case bobYes, carolYes, doraNo, withdraw:
+	case bobApproves, carolApproves, doraDenies, withdraw:
 		return d.decide(ctx, q.Verb, t)
 	case look:
 		return d.look(ctx, t)
@@ -280,7 +280,7 @@ func (d Desk) execute(ctx context.Context, t ticket) (_ Answer, err error) {
 	var op pawl.Operation
 	_, mongoDB := d.store.(*mongostore.Store)
 	switch _, sqlite := d.store.(*sqlitestore.Store); {
-	case t.Kind == blind && d.blindClient != nil:
+	case t.Kind == noFindKind && d.blindClient != nil:
 		op, err = d.blindClient.Execute(ctx, r)
 	case t.Kind != ledger:
 		op, err = d.gate.Execute(ctx, r)
@@ -400,23 +400,23 @@ func (c credit) Kind() string { return c.kind }
 
 func (t ticket) intent() pawl.Intent {
 	c := credit{Account: t.Name, kind: t.Kind}
-	if t.Kind == counted {
+	if t.Kind == quotaKind {
 		c.Amount = freeAmount
 	}
 	return c
 }
 
-// teller is the handler of one kind.
-type teller struct {
+// bankHandler is the handler of one kind.
+type bankHandler struct {
 	kind string
 	bank *rpc.Client
 }
 
-func (h teller) Kind() string { return h.kind }
+func (h bankHandler) Kind() string { return h.kind }
 
-func (h teller) Timings() timings.Kind {
+func (h bankHandler) Timings() timings.Kind {
 	k := timings.Kind{CallTimeout: time.Second}
-	if h.kind == kept || h.kind == falsePromise {
+	if h.kind == dedupKind || h.kind == falseDedupBug {
 		k.Provider = timings.Provider{
 			AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second,
 		}
@@ -424,7 +424,7 @@ func (h teller) Timings() timings.Kind {
 	return k
 }
 
-func (h teller) Perform(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
+func (h bankHandler) Perform(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Outcome, error) {
 	out, err := h.call(ctx, "Bank.Create", c)
 	switch {
 	case err != nil && h.kind == errorIsFailure:
@@ -436,14 +436,14 @@ func (h teller) Perform(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Out
 }
 
 // finder is a teller that can ask the bank for a call.
-type finder struct{ teller }
+type finder struct{ bankHandler }
 
 func (h finder) Find(ctx context.Context, c pawl.Call[pawl.Intent]) (pawl.Intent, pawl.Outcome, error) {
 	out, err := h.call(ctx, "Bank.Find", c)
 	return c.Intent, out, err
 }
 
-func (h teller) call(ctx context.Context, method string, c pawl.Call[pawl.Intent]) (none pawl.Outcome, _ error) {
+func (h bankHandler) call(ctx context.Context, method string, c pawl.Call[pawl.Intent]) (none pawl.Outcome, _ error) {
 	slip, receipt := Slip{Key: c.OperationID}, Receipt{}
 	details, err := json.Marshal(c.Intent)
 	if err := cmp.Or(err, json.Unmarshal(details, &slip)); err != nil {

@@ -17,18 +17,18 @@ import (
 
 // This file has the orders that both bob and carol must approve.
 
-const reviewed = "credit.reviewed"
+const approvalKind = "credit.reviewed"
 
 func (t ticket) needsApproval() bool {
-	return t.Kind == reviewed || t.Kind == oneYes || t.Kind == counted
+	return t.Kind == approvalKind || t.Kind == oneApprovalBug || t.Kind == quotaKind
 }
 
 const (
-	ask      verb = "ask"
-	bobYes   verb = "bob"
-	carolYes verb = "carol"
-	doraNo   verb = "dora"
-	withdraw verb = "withdraw"
+	ask           verb = "ask"
+	bobApproves   verb = "bob"
+	carolApproves verb = "carol"
+	doraDenies    verb = "dora"
+	withdraw      verb = "withdraw"
 )
 
 // The states of a pending request, by who has approved it.
@@ -45,9 +45,9 @@ func (s state) isAsked() bool { return strings.HasPrefix(string(s), string(asked
 // never return, and some requests get the same approval twice.
 func approvalSteps(rng *rand.Rand) [][]verb {
 	race := []verb{
-		bobYes,
-		oneOf(rng, carolYes, carolYes, carolYes, carolYes, bobYes),
-		oneOf(rng, execute, execute, bobYes, look, doraNo, withdraw, revoke),
+		bobApproves,
+		oneOf(rng, carolApproves, carolApproves, carolApproves, carolApproves, bobApproves),
+		oneOf(rng, execute, execute, bobApproves, look, doraDenies, withdraw, revoke),
 	}
 	return [][]verb{
 		oneOf(rng, []verb{ask}, []verb{ask, ask}),
@@ -65,23 +65,23 @@ type approvalAPI interface {
 	Review(ctx context.Context, by pawl.Caller, id string) (approvals.Review, error)
 }
 
-type localOffice struct{ *approvals.Desk }
+type localApprovals struct{ *approvals.Desk }
 
-func (o localOffice) Review(ctx context.Context, by pawl.Caller, id string) (approvals.Review, error) {
+func (o localApprovals) Review(ctx context.Context, by pawl.Caller, id string) (approvals.Review, error) {
 	return o.Get(ctx, by, id)
 }
 
-func (d Desk) openOffice(ctx context.Context, perDay int) (approvalAPI, error) {
+func (d Desk) openApprovals(ctx context.Context, perDay int) (approvalAPI, error) {
 	if remote, ok := d.gate.(approvalAPI); ok {
 		return remote, nil
 	}
 	desk, err := approvals.New(ctx, d.gate.(*pawl.Gate),
-		approvals.Rule{Kind: reviewed, People: 2, MaxWaiting: 100000},
-		approvals.Rule{Kind: oneYes},
-		approvals.Rule{Kind: counted, UpTo: freeAmount, Free: true, PerDay: perDay},
-		approvals.Rule{Kind: counted, MaxWaiting: 100000},
+		approvals.Rule{Kind: approvalKind, People: 2, MaxWaiting: 100000},
+		approvals.Rule{Kind: oneApprovalBug},
+		approvals.Rule{Kind: quotaKind, UpTo: freeAmount, Free: true, PerDay: perDay},
+		approvals.Rule{Kind: quotaKind, MaxWaiting: 100000},
 	)
-	return localOffice{desk}, err
+	return localApprovals{desk}, err
 }
 
 func (d Desk) request(ctx context.Context, t ticket) (Answer, error) {
@@ -89,7 +89,7 @@ func (d Desk) request(ctx context.Context, t ticket) (Answer, error) {
 	if driver.ClassOf(err) == driver.ErrPending {
 		return Answer{State: asked}, nil
 	}
-	if t.Kind == counted {
+	if t.Kind == quotaKind {
 		return Answer{State: approved}, err
 	}
 	return Answer{State: unexpected, Text: "a grant before any answer"}, err
@@ -102,7 +102,7 @@ func (d Desk) decide(ctx context.Context, v verb, t ticket) (Answer, error) {
 	case err != nil:
 	case v == withdraw:
 		r, err = d.office.Withdraw(ctx, alice, t.Name, "")
-	case v == doraNo:
+	case v == doraDenies:
 		r, err = d.office.Deny(ctx, by, seen, "")
 	default:
 		r, err = d.office.Approve(ctx, by, seen, "")
@@ -141,12 +141,12 @@ func (o *order) approvalMoves(v verb) []move {
 	}
 	end := []move{{from: asked, to: revoked}, {from: onlyBob, to: revoked}, {from: onlyCarol, to: revoked}}
 	return map[verb][]move{
-		ask:      {{from: absent, to: first}, {from: granted, to: open, late: true}}, // [Q9]
-		bobYes:   {{from: asked, to: onlyBob}, {from: onlyCarol, to: granted}},
-		carolYes: {{from: asked, to: onlyCarol}, {from: onlyBob, to: granted}},
-		doraNo:   end,
-		revoke:   end,
-		withdraw: append(end, move{from: granted, to: revoked}),
+		ask:           {{from: absent, to: first}, {from: granted, to: open, late: true}}, // [Q9]
+		bobApproves:   {{from: asked, to: onlyBob}, {from: onlyCarol, to: granted}},
+		carolApproves: {{from: asked, to: onlyCarol}, {from: onlyBob, to: granted}},
+		doraDenies:    end,
+		revoke:        end,
+		withdraw:      append(end, move{from: granted, to: revoked}),
 	}[v]
 }
 
@@ -155,5 +155,5 @@ func (o *order) approvedBefore(e event) bool {
 	sent := func(v verb) bool {
 		return slices.ContainsFunc(o.history, func(yes event) bool { return yes.verb == v && yes.from < e.to })
 	}
-	return sent(bobYes) && sent(carolYes)
+	return sent(bobApproves) && sent(carolApproves)
 }

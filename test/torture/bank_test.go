@@ -20,8 +20,8 @@ const (
 	isLate        bankBehavior = "performs it after a lookup found nothing"
 )
 
-// books are the bank's records of one order.
-type books struct {
+// bankRecords are the bank's records of one order.
+type bankRecords struct {
 	key      string // the idempotency key of the first call
 	calls    int
 	credits  []string
@@ -113,12 +113,12 @@ func (b Bank) Note(n Note, _ *bool) error {
 }
 
 func (o *order) credit(key string) {
-	if n := len(o.books.credits); n == 0 || o.Kind != kept || key != o.books.key {
+	if n := len(o.books.credits); n == 0 || o.Kind != dedupKind || key != o.books.key {
 		o.books.credits = append(o.books.credits, fmt.Sprintf("credit %d to %s", n+1, o.Name))
 	}
 }
 
-func (b books) receipt() Receipt {
+func (b bankRecords) receipt() Receipt {
 	if len(b.credits) > 0 {
 		return Receipt{Credit: b.credits[0]}
 	}

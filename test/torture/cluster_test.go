@@ -70,7 +70,7 @@ func newCluster(t *testing.T, folder string) (*run, string, setUp) {
 	c.watch(replicatedWrite, direct...)
 	t.Cleanup(func() {
 		if slices.Sort(c.delays); c.delays != nil {
-			c.say("Pawl admitted again after a new primary's first write: median %v, longest %v",
+			c.logLine("Pawl admitted again after a new primary's first write: median %v, longest %v",
 				c.delays[len(c.delays)/2], slices.Max(c.delays))
 		}
 	})
@@ -200,7 +200,7 @@ func (c *cluster) behind(primary *machine) (standbys []*machine, _ error) {
 func (c *cluster) copyAgain(standbys []*machine) {
 	for _, z := range standbys {
 		if _, err := z.patroni("POST", "/reinitialize", `{"force": true}`); err == nil {
-			c.say("the standby %s doesn't follow, and gets a new copy", z.name)
+			c.logLine("the standby %s doesn't follow, and gets a new copy", z.name)
 			c.count("standbys that needed patronictl reinit", 1)
 		}
 	}
@@ -238,7 +238,7 @@ func (c *cluster) faults(p *proxy) []fault {
 				if _, err := primary.patroni("POST", "/switchover",
 					fmt.Sprintf(`{"leader": %q, "candidate": %q}`, primary.name, standbys[0].name),
 				); err != nil {
-					c.say("%v", err)
+					c.logLine("%v", err)
 				}
 			})
 			return asking.Wait
@@ -277,17 +277,17 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 		case <-ctx.Done():
 			return false
 		case <-time.After(time.Minute):
-			c.say("no standby took over")
+			c.logLine("no standby took over")
 			return false
 		case written := <-writes:
 			select {
 			case admitted := <-admissions:
 				delay := max(0, admitted.Sub(written)).Round(time.Millisecond)
 				c.delays = append(c.delays, delay)
-				c.say("change %d: the new primary wrote after %.1fs, and Pawl admitted %v later",
+				c.logLine("change %d: the new primary wrote after %.1fs, and Pawl admitted %v later",
 					c.count(failovers, 1), written.Sub(begun).Seconds(), delay)
 				if delay > time.Second {
-					c.say("in between:%s", seen.since(written))
+					c.logLine("in between:%s", seen.since(written))
 				}
 			case <-ctx.Done():
 				c.Error("the new primary accepts writes, and Pawl admits nothing")
@@ -299,7 +299,7 @@ func (c *cluster) outage(harm func(primary *machine, standbys []*machine) (repai
 
 // admit issues and uses a grant. If anything listens, it sends the time of the provider call.
 func (c *cluster) admit(ctx context.Context, admissions chan<- time.Time) error {
-	t := ticket{Name: uuid.NewString(), Kind: forgotten}
+	t := ticket{Name: uuid.NewString(), Kind: noDedupKind}
 	grant, err := c.witness.Issue(ctx, pawl.Approval{ID: t.Name, By: "bob", For: alice, Intent: t.intent()})
 	if err != nil {
 		return err

@@ -16,18 +16,18 @@ import (
 // This file checks operations that need reconciliation, or failed as never started, although the bank never received a
 // call. An injected fault must explain each of them.
 
-// doubt says why Pawl couldn't know that it made no call.
-type doubt string
+// unknownCause says why Pawl couldn't know that it made no call.
+type unknownCause string
 
 const (
-	falseDoubt   doubt = "false doubt"
-	ownerKilled  doubt = "its owner was killed"
-	ownerPaused  doubt = "its owner was paused"
-	serverAway   doubt = "its owner's server was away"
-	storeAway    doubt = "the store was away"
-	noDoubt      doubt = ""
-	otherDoubts        = "other uncalled operations"
-	neverStarted       = "never started"
+	noKnownCause unknownCause = "false doubt"
+	ownerKilled  unknownCause = "its owner was killed"
+	ownerPaused  unknownCause = "its owner was paused"
+	serverDown   unknownCause = "its owner's server was away"
+	storeDown    unknownCause = "the store was away"
+	noDoubt      unknownCause = ""
+	otherDoubts               = "other uncalled operations"
+	neverStarted              = "never started"
 )
 
 // lastChance is the end of a lease in which an owner must reach the store: the time for one read and one write.
@@ -77,17 +77,17 @@ func (o *order) uncalled() *Record {
 	return nil
 }
 
-// doubt returns the injected fault, if any, that explains why Pawl gave up on an uncalled order.
-func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration) doubt {
+// findCause returns the injected fault, if any, that explains why Pawl gave up on an uncalled order.
+func (o *order) findCause(harms *timeline, lease func(instance string) time.Duration) unknownCause {
 	record := o.uncalled()
 	if record == nil {
 		return noDoubt
 	}
-	var excuses []doubt
+	var excuses []unknownCause
 	suspects := o.suspects(record)
 	for _, s := range suspects {
 		for _, candidate := range o.owners(s, harms.clockLag) {
-			excuse := harms.excuse(candidate, s, lease(candidate.instance))
+			excuse := harms.findFault(candidate, s, lease(candidate.instance))
 			if excuse != noDoubt {
 				excuses = append(excuses, excuse)
 				break
@@ -97,7 +97,7 @@ func (o *order) doubt(harms *timeline, lease func(instance string) time.Duration
 	// One faulted owner with a call permit causes doubt. An operation never starts only if faults hit all of its
 	// owners.
 	if excuses == nil || record.Row.Status == driver.Failed && len(excuses) < len(suspects) {
-		return falseDoubt
+		return noKnownCause
 	}
 	return excuses[0]
 }
@@ -168,9 +168,9 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// excuse returns the fault that kept an owner from recording that it made no call. A fault that ended before lastChance
-// doesn't count, nor do slow commits, load, short pauses, or broken connections.
-func (t *timeline) excuse(o owner, s ownership, lease time.Duration) doubt {
+// findFault returns the fault that kept an owner from recording that it made no call. A fault that ended before
+// lastChance doesn't count, nor do slow commits, load, short pauses, or broken connections.
+func (t *timeline) findFault(o owner, s ownership, lease time.Duration) unknownCause {
 	chance := s.from.Add(lease - clockStep - lastChance)
 	// A call permit can renew the lease before it ends. If recovery comes later than that, the rest doesn't count.
 	if end := s.from.Add(2 * lease); end.Before(s.until) {
@@ -183,12 +183,12 @@ func (t *timeline) excuse(o owner, s ownership, lease time.Duration) doubt {
 		return noDoubt
 	case t.has(ownerPaused, o.instance, chance, s.until):
 		return ownerPaused
-	case t.has(storeAway, "", chance, s.until):
-		return storeAway
+	case t.has(storeDown, "", chance, s.until):
+		return storeDown
 	case o.instance != clientName:
 		return noDoubt
-	case t.has(serverAway, serveName, chance, s.until), t.has(ownerPaused, serveName, chance, s.until):
-		return serverAway
+	case t.has(serverDown, serveName, chance, s.until), t.has(ownerPaused, serveName, chance, s.until):
+		return serverDown
 	}
 	return noDoubt
 }
@@ -222,31 +222,31 @@ func (o *order) evidence(harms *timeline) string {
 func TestDoubtRequiresAnExplainingFault(t *testing.T) {
 	start := time.Now()
 	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
-	harmed := func(what doubt, instance string, from, until int) period {
+	harmed := func(what unknownCause, instance string, from, until int) period {
 		return period{what: what, instance: instance, from: at(from), until: at(until)}
 	}
 	for name, c := range map[string]struct {
 		asked string
 		harm  period
 		notes []Note
-		want  doubt
+		want  unknownCause
 	}{
-		"no harm":             {asked: libraryA, want: falseDoubt},
+		"no harm":             {asked: libraryA, want: noKnownCause},
 		"killed":              {asked: libraryA, harm: harmed(ownerKilled, libraryA, 1, 1), want: ownerKilled},
-		"killed earlier":      {asked: libraryA, harm: harmed(ownerKilled, libraryA, -1, -1), want: falseDoubt},
-		"killed later":        {asked: libraryA, harm: harmed(ownerKilled, libraryA, 12, 12), want: falseDoubt},
-		"another one killed":  {asked: libraryA, harm: harmed(ownerKilled, libraryB, 1, 1), want: falseDoubt},
+		"killed earlier":      {asked: libraryA, harm: harmed(ownerKilled, libraryA, -1, -1), want: noKnownCause},
+		"killed later":        {asked: libraryA, harm: harmed(ownerKilled, libraryA, 12, 12), want: noKnownCause},
+		"another one killed":  {asked: libraryA, harm: harmed(ownerKilled, libraryB, 1, 1), want: noKnownCause},
 		"paused":              {asked: libraryA, harm: harmed(ownerPaused, libraryA, 0, 11), want: ownerPaused},
-		"store away":          {asked: libraryA, harm: harmed(storeAway, "", 0, 9), want: storeAway},
-		"store back in time":  {asked: libraryA, harm: harmed(storeAway, "", 0, 6), want: falseDoubt},
-		"server away":         {asked: clientName, harm: harmed(serverAway, serveName, 0, 9), want: serverAway},
-		"server back in time": {asked: clientName, harm: harmed(serverAway, serveName, 0, 2), want: falseDoubt},
-		"server not needed":   {asked: libraryA, harm: harmed(serverAway, serveName, 0, 9), want: falseDoubt},
+		"store away":          {asked: libraryA, harm: harmed(storeDown, "", 0, 9), want: storeDown},
+		"store back in time":  {asked: libraryA, harm: harmed(storeDown, "", 0, 6), want: noKnownCause},
+		"server away":         {asked: clientName, harm: harmed(serverDown, serveName, 0, 9), want: serverDown},
+		"server back in time": {asked: clientName, harm: harmed(serverDown, serveName, 0, 2), want: noKnownCause},
+		"server not needed":   {asked: libraryA, harm: harmed(serverDown, serveName, 0, 9), want: noKnownCause},
 		"a rival killed": {
 			asked: libraryA,
 			harm:  harmed(ownerKilled, libraryA, 1, 1),
 			notes: []Note{{Instance: libraryB, At: start, Type: pawl.EventAdmission, Owns: true}},
-			want:  falseDoubt,
+			want:  noKnownCause,
 		},
 	} {
 		record := &Record{
@@ -259,11 +259,11 @@ func TestDoubtRequiresAnExplainingFault(t *testing.T) {
 		}}
 		harms := &timeline{periods: []period{c.harm}}
 		lease := func(string) time.Duration { return 10 * time.Second }
-		if got := o.doubt(harms, lease); got != c.want {
+		if got := o.findCause(harms, lease); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 		o.books.calls++
-		if got := o.doubt(harms, lease); got != noDoubt {
+		if got := o.findCause(harms, lease); got != noDoubt {
 			t.Errorf("%s: got %q for an operation that was called", name, got)
 		}
 	}
@@ -284,9 +284,9 @@ func TestDoubtAfterTakeoverByRequest(t *testing.T) {
 		{verb: look, Answer: Answer{State: waiting, Record: record}},
 	}}
 	kill := start.Add(6 * time.Second)
-	for killed, want := range map[string]doubt{libraryA: ownerKilled, libraryB: falseDoubt} {
+	for killed, want := range map[string]unknownCause{libraryA: ownerKilled, libraryB: noKnownCause} {
 		harms := &timeline{periods: []period{{what: ownerKilled, instance: killed, from: kill, until: kill}}}
-		if got := o.doubt(harms, func(string) time.Duration { return 10 * time.Second }); got != want {
+		if got := o.findCause(harms, func(string) time.Duration { return 10 * time.Second }); got != want {
 			t.Errorf("%s was killed: got %q, want %q", killed, got, want)
 		}
 	}

@@ -40,7 +40,7 @@ func (r *run) disturb(s setUp, length time.Duration) {
 	load := r.loadFaults(s)
 	large := slices.Concat(s.outages, s.slow)
 	small = append(small, r.clockFault(s.clocks))
-	await(r, "pawl serve admits", func() error { return unless(r.ctx.Err() != nil || r.count(served, 0) > 0) })
+	await(r, "pawl serve admits", func() error { return errUnless(r.ctx.Err() != nil || r.count(served, 0) > 0) })
 	ctx, cancel := context.WithCancel(r.ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -50,13 +50,13 @@ func (r *run) disturb(s setUp, length time.Duration) {
 			rng := rand.New(rand.NewPCG(r.seed+1, n))
 			f := r.choose(rng, small)
 			wait.Sleep(ctx, time.Duration(rng.IntN(1300))*time.Millisecond)
-			running.Go(func() { r.strike(f, rng) })
+			running.Go(func() { r.injectFault(f, rng) })
 		}
 	})
 	running.Go(func() { // One at a time, so that the orders in flight stay bounded.
 		rng := rand.New(rand.NewPCG(r.seed+3, 0))
 		for pause := 3 * time.Second; wait.Sleep(ctx, pause); {
-			r.strike(r.choose(rng, load), rng)
+			r.injectFault(r.choose(rng, load), rng)
 			if r.missing(load) < 0 {
 				pause = time.Duration(20+rng.IntN(40)) * time.Second
 			}
@@ -64,8 +64,8 @@ func (r *run) disturb(s setUp, length time.Duration) {
 	})
 	running.Go(func() {
 		for wait.Sleep(ctx, 30*time.Second); ctx.Err() == nil; wait.Sleep(ctx, 30*time.Second) {
-			r.say("%d orders, %d faults, %d violations, %d in false doubt",
-				r.count(placed, 0), r.count(faults, 0), r.count(violations, 0), r.count(string(falseDoubt), 0))
+			r.logLine("%d orders, %d faults, %d violations, %d in false doubt",
+				r.count(placed, 0), r.count(faults, 0), r.count(violations, 0), r.count(string(noKnownCause), 0))
 		}
 	})
 	rng := rand.New(rand.NewPCG(r.seed+2, 0))
@@ -76,22 +76,22 @@ func (r *run) disturb(s setUp, length time.Duration) {
 		wait.Sleep(ctx, min(s.calm, max(time.Second, time.Until(end))))
 		if len(large) > 0 {
 			f := r.choose(rng, large)
-			r.say("%s", f.name)
+			r.logLine("%s", f.name)
 			r.harms.setOutage(slices.ContainsFunc(s.outages, func(outage fault) bool { return outage.name == f.name }))
-			r.strike(f, rng)
+			r.injectFault(f, rng)
 			r.harms.setOutage(false)
 		}
 		await(r, "callers get answers again", r.progress())
 	}
 	await(r, "each fault has hit", func() error {
-		return unless(ctx.Err() != nil || r.missing(slices.Concat(small, load)) < 0)
+		return errUnless(ctx.Err() != nil || r.missing(slices.Concat(small, load)) < 0)
 	})
 }
 
 // progress returns a condition that holds after callers have placed many more orders.
 func (r *run) progress() func() error {
 	enough := r.count(placed, 0) + 2*maxCallers
-	return func() error { return unless(r.ctx.Err() != nil || r.count(placed, 0) > enough) }
+	return func() error { return errUnless(r.ctx.Err() != nil || r.count(placed, 0) > enough) }
 }
 
 // missing returns the index of a fault that hasn't hit yet, or -1.
@@ -113,11 +113,11 @@ func (r *run) choose(rng *rand.Rand, all []fault) fault {
 	return oneOf(rng, weighted...)
 }
 
-func (r *run) strike(f fault, rng *rand.Rand) {
+func (r *run) injectFault(f fault, rng *rand.Rand) {
 	begun := time.Now()
 	if f.strike(rng) {
 		if time.Since(begun) > time.Second { // only for the reader of a false doubt
-			r.harms.add(doubt("fault: "+f.name), "", begun)
+			r.harms.add(unknownCause("fault: "+f.name), "", begun)
 		}
 		r.count(faults, 1)
 		r.count(faults+": "+f.name, 1)
@@ -143,7 +143,7 @@ func (r *run) clockFault(clocks []clock) fault {
 	}
 	await(r, "the store's clock is ahead", func() error {
 		a := r.instances[0].ask(&order{}, Question{Verb: look, Patience: time.Second})
-		return unless(a.Now > time.Now().UnixMicro())
+		return errUnless(a.Now > time.Now().UnixMicro())
 	})
 	return fault{"clock stepped", 35, func(rng *rand.Rand) bool {
 		return oneOf(rng, clocks...).set(time.Duration(rng.Int64N(int64(clockStep)))) == nil

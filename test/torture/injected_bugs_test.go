@@ -28,28 +28,28 @@ const (
 	unpermitted    = "calls-again-without-permission"
 	unwritten      = "confirms-a-revocation-without-writing-it"
 	disowned       = "takes-its-own-admission-for-a-rival"
-	oneYes         = "takes-one-yes-for-two"
-	falsePromise   = "promises-to-recognize-keys"
+	oneApprovalBug = "takes-one-yes-for-two"
+	falseDedupBug  = "promises-to-recognize-keys"
 	errorIsFailure = "reports-errors-as-failures"
 	errorIsSuccess = "reports-errors-as-successes"
 )
 
-// trap is an order that leads straight to a violation.
-type trap struct {
+// bugCase is an order that leads straight to a violation.
+type bugCase struct {
 	bank  bankBehavior
 	steps []verb
 	want  string
 }
 
-func injectedBugs() map[string]trap {
+func injectedBugs() map[string]bugCase {
 	once := []verb{issue, execute}
-	return map[string]trap{
+	return map[string]bugCase{
 		unconfirmed:    {performs, []verb{issue, execute, execute}, twice},
 		unpermitted:    {losesResponse, once, twice},
 		unwritten:      {performs, []verb{issue, revoke, execute}, revokedRan},
-		disowned:       {performs, once, string(falseDoubt)},
-		oneYes:         {performs, []verb{ask, bobYes, execute}, unapprovedRan},
-		falsePromise:   {isLate, once, twice},
+		disowned:       {performs, once, string(noKnownCause)},
+		oneApprovalBug: {performs, []verb{ask, bobApproves, execute}, unapprovedRan},
+		falseDedupBug:  {isLate, once, twice},
 		errorIsFailure: {losesResponse, once, falseFailure},
 		errorIsSuccess: {losesCall, once, falseSuccess},
 	}
@@ -98,27 +98,27 @@ func (s buggyStore) Revoke(ctx context.Context, r driver.Revocation) (bool, erro
 	return s.Store.Revoke(ctx, r)
 }
 
-func startWrong(t *testing.T, j job) *run {
+func startBuggy(t *testing.T, j job) *run {
 	r := newRun(t, j.Store)
 	r.addLibraries(os.Args[0], j)
 	r.startInstances()
 	await(t, "both instances run", func() error {
-		return unless(r.instances[0].desk.Load() != nil && r.instances[1].desk.Load() != nil)
+		return errUnless(r.instances[0].desk.Load() != nil && r.instances[1].desk.Load() != nil)
 	})
 	return r
 }
 
-// spring places a trap's order, calls harm, and returns an error unless the verdict has the trap's violation.
-func (r *run) spring(kind string, p trap, harm func()) error {
+// runBugCase places a trap's order, calls harm, and returns an error unless the verdict has the trap's violation.
+func (r *run) runBugCase(kind string, p bugCase, harm func()) error {
 	o := newOrder(0, uint64(r.count(placed, 1)))
 	o.Key, o.Kind, o.bank, o.steps = p.steps[0] == execute, kind, p.bank, slices.Collect(slices.Chunk(p.steps, 1))
-	r.place(o)
+	r.runOrder(o)
 	r.audit(o)
 	harm()
 	r.audit(o)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	found := append(o.verdict(), string(o.doubt(&r.harms, r.lease)))
+	found := append(o.verdict(), string(o.findCause(&r.harms, r.lease)))
 	if !slices.Contains(found, p.want) {
 		return fmt.Errorf("the verdict is %q, want %q\n%s", found, p.want, o.formatHistory())
 	}
@@ -127,40 +127,40 @@ func (r *run) spring(kind string, p trap, harm func()) error {
 
 func TestInjectedBugsAreFound(t *testing.T) {
 	t.Parallel()
-	r := startWrong(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
+	r := startBuggy(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
 	for kind, p := range injectedBugs() {
 		// On a busy machine, a timeout can stop an instance before it makes its mistake.
-		await(t, "the verdict finds "+kind, func() error { return r.spring(kind, p, func() {}) })
+		await(t, "the verdict finds "+kind, func() error { return r.runBugCase(kind, p, func() {}) })
 	}
 }
 
 func TestUnenforcedQuotaIsFound(t *testing.T) {
 	t.Parallel()
-	r := startWrong(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
+	r := startBuggy(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), Mistakes: true})
 	await(t, "the verdict finds too many free approvals", func() error {
 		o := r.nextOrder()
-		o.Key, o.Kind, o.steps = false, counted, [][]verb{{ask}}
-		r.place(o)
+		o.Key, o.Kind, o.steps = false, quotaKind, [][]verb{{ask}}
+		r.runOrder(o)
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		r.quota.add(o)
-		return unless(r.quota.verdict() == tooManyFree)
+		return errUnless(r.quota.verdict() == tooManyFree)
 	})
 }
 
 func TestAsynchronousReplicationIsFound(t *testing.T) {
 	t.Parallel()
-	primary := pgtest.Start(t, pgtest.Newest(t), nil)
+	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby := primary.Standby(t)
 	host := func(s *pgtest.Server) string {
 		config, err := pgconn.ParseConfig(s.DSN("postgres", "postgres"))
 		must.Succeed(t, err)
 		return config.Host
 	}
-	r := startWrong(t, job{Store: "user=postgres host=" + host(primary) + "," + host(standby)})
+	r := startBuggy(t, job{Store: "user=postgres host=" + host(primary) + "," + host(standby)})
 	primary.Reload(t, "synchronous_standby_names", "")
 	standby.Stop(t) // It lags from here on.
-	must.Succeed(t, r.spring(forgotten, trap{performs, []verb{execute}, lost}, func() {
+	must.Succeed(t, r.runBugCase(noDedupKind, bugCase{performs, []verb{execute}, lost}, func() {
 		primary.Kill(t)
 		standby.Restart(t)
 		standby.Promote(t)
@@ -172,10 +172,10 @@ func TestMissingSyncsAreFound(t *testing.T) {
 	needLoopDevices(t)
 	sandbox(t, nil, func(folder string) {
 		disk := newDisk(t, folder)
-		r := startWrong(t, job{Store: "sqlite:" + filepath.Join(disk.path, "pawl.db"), NoSync: true})
+		r := startBuggy(t, job{Store: "sqlite:" + filepath.Join(disk.path, "pawl.db"), NoSync: true})
 		// Another program can sync all file systems just before the power fails.
 		await(t, "the verdict finds the loss", func() error {
-			return r.spring(forgotten, trap{performs, []verb{execute}, lost}, func() { disk.losePower(r) })
+			return r.runBugCase(noDedupKind, bugCase{performs, []verb{execute}, lost}, func() { disk.losePower(r) })
 		})
 	})
 }

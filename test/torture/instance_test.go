@@ -85,7 +85,8 @@ kinds:
   %[9]s: {call_timeout: %[5]v}
   %[8]s: {call_timeout: %[5]v, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
 `, strings.Replace(store, ":"+password, "", 1), free.Addr(), sha256.Sum256([]byte(bearerToken)),
-		reviewed, servedCallTimeout, forgotten, blind, kept, counted, freeAmount, r.quota.limit), 0o600))
+		approvalKind, servedCallTimeout, noDedupKind, noFindKind, dedupKind, quotaKind, freeAmount, r.quota.limit),
+		0o600))
 	r.client = r.add(clientName, &job{Store: "http://" + free.Addr().String()}, filepath.Join(programs, "instance"))
 	server := r.add(serveName, nil, filepath.Join(programs, "pawl"), "serve", "--config", config)
 	server.address = free.Addr().String()
@@ -134,7 +135,7 @@ func (in *instance) watchListener(ctx context.Context) {
 		}
 		_ = conn.Close()
 		if !awaySince.IsZero() {
-			in.run.harms.add(serverAway, in.name, awaySince)
+			in.run.harms.add(serverDown, in.name, awaySince)
 		}
 		awaySince = time.Time{}
 	}
@@ -192,9 +193,9 @@ func socketPair() (ours, theirs *os.File) {
 	return os.NewFile(uintptr(fds[0]), "ours"), os.NewFile(uintptr(fds[1]), "theirs")
 }
 
-// strike sends a signal, if possible during one of the instance's calls to the bank. It reports whether a process
+// sendSignal sends a signal, if possible during one of the instance's calls to the bank. It reports whether a process
 // received the signal.
-func (in *instance) strike(signal syscall.Signal) bool {
+func (in *instance) sendSignal(signal syscall.Signal) bool {
 	select {
 	case <-in.calling:
 	case <-time.After(50 * time.Millisecond):
@@ -219,7 +220,7 @@ func (r *run) instanceFaults() []fault {
 	}
 	pause := func(length time.Duration) func(*rand.Rand) bool {
 		return strike(func(in *instance) bool {
-			stopped := in.strike(syscall.SIGSTOP)
+			stopped := in.sendSignal(syscall.SIGSTOP)
 			in.paused.Store(true)
 			defer in.paused.Store(false)
 			since := time.Now()
@@ -227,16 +228,16 @@ func (r *run) instanceFaults() []fault {
 			if time.Since(since) > lastChance { // On a busy machine, even a short pause can last that long.
 				r.harms.add(ownerPaused, in.name, since)
 				if holdsSQLiteLock(in.process.Load()) {
-					r.harms.add(storeAway, "", since)
+					r.harms.add(storeDown, "", since)
 				}
 			}
-			return in.strike(syscall.SIGCONT) && stopped
+			return in.sendSignal(syscall.SIGCONT) && stopped
 		})
 	}
 	long := pause(r.timings.RecoveryLease + time.Second)
 	var alone sync.Mutex // Another instance must run, to take over.
 	return []fault{
-		{"instance killed", 20, strike(func(in *instance) bool { return in.strike(syscall.SIGKILL) })},
+		{"instance killed", 20, strike(func(in *instance) bool { return in.sendSignal(syscall.SIGKILL) })},
 		{"instance paused", 35, pause(200 * time.Millisecond)},
 		{"instance paused beyond its leases", 1, func(rng *rand.Rand) bool {
 			if !alone.TryLock() {

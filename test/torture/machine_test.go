@@ -119,7 +119,7 @@ func dsn(hosts ...string) string {
 }
 
 func newPostgreSQL(t *testing.T, folder string) (*run, string, setUp) {
-	m := newMachines(t, folder, pgtest.Newest(t), "db")[0]
+	m := newMachines(t, folder, pgtest.NewestVersion(t), "db")[0]
 	// Small WAL files that are never reused make a full disk take effect quickly.
 	m.script = `[ -d disk/data ] || { initdb -D disk/data -U postgres -A trust -E UTF8 --no-locale --wal-segsize 1
 			echo host all all samenet trust >>disk/data/pg_hba.conf; }

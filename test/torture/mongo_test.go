@@ -36,7 +36,7 @@ type sharded struct {
 	probes  []probe // one for each shard
 }
 
-func needMongoDB(t *testing.T) { mongotest.Programs(t) }
+func needMongoDB(t *testing.T) { mongotest.BinDir(t) }
 
 // shardedTimings leave more time for the store than shortTimings, because ten servers share the machine.
 func shardedTimings() timings.Timings {
@@ -49,7 +49,7 @@ func shardedTimings() timings.Timings {
 }
 
 func newSharded(t *testing.T, folder string) (*run, string, setUp) {
-	c, p, lab := &sharded{}, newProxy(), mongotest.Lab{TB: t, Folder: folder}
+	c, p, lab := &sharded{}, newProxy(), mongotest.Launcher{TB: t, Folder: folder}
 	s := setUp{small: p.faults(), callers: 96, calm: 35 * time.Second}
 	for i, members := range []int{3, 3, 1} {
 		c.shards = append(c.shards, lab.Set(fmt.Sprint("shard", i), members, "--shardsvr", "--syncdelay=15",
@@ -59,7 +59,7 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 			"--setParameter=oplogBatchDelayMillis=20", "--setParameter=replWriterThreadCount=1",
 			"--setParameter=oplogFetcherUsesExhaust=false"))
 	}
-	c.routers = lab.Routers(2)
+	c.routers = lab.StartRouters(2)
 	var proxied []string
 	for i, router := range c.routers {
 		s.clocks = append(s.clocks, clock(filepath.Join(folder, fmt.Sprint("clock", i))))
@@ -93,7 +93,7 @@ func newSharded(t *testing.T, folder string) (*run, string, setUp) {
 			router := oneOf(rng, c.routers...)
 			router.Kill()
 			router.Start()
-			router.Insist(`{"ping": 1}`)
+			router.RetryCommand(`{"ping": 1}`)
 			return true
 		}},
 		{"rows moved", 2, c.moveRows},
@@ -108,7 +108,7 @@ type probe struct {
 	bound time.Duration // the store's declared bounds for one write
 }
 
-func (c *sharded) newProbe(lab mongotest.Lab, shard mongotest.Set) probe {
+func (c *sharded) newProbe(lab mongotest.Launcher, shard mongotest.Set) probe {
 	client := lab.Connect("mongodb://" + mongotest.Hosts(shard.Members...) +
 		"/?w=majority&journal=true&replicaSet=" + shard.Name)
 	return probe{
@@ -138,8 +138,8 @@ func (c *sharded) watchShard(p probe) {
 				continue
 			}
 			if silence := time.Since(last); silence > p.bound {
-				c.harms.add(storeAway, "", last)
-				c.say("%s confirmed no write for %v", p.shard, silence.Round(100*time.Millisecond))
+				c.harms.add(storeDown, "", last)
+				c.logLine("%s confirmed no write for %v", p.shard, silence.Round(100*time.Millisecond))
 			}
 			last = time.Now()
 		}
@@ -158,14 +158,14 @@ func (c clock) shift(response []byte) {
 // killPrimary starts the server again after the others have elected a primary.
 func (c *sharded) killPrimary(rng *rand.Rand) bool {
 	shard := c.shards[rng.IntN(2)]
-	primary := shard.Whole()
+	primary := shard.AwaitHealthy()
 	killed := time.Now()
 	primary.Kill()
 	shard.Members = slices.DeleteFunc(slices.Clone(shard.Members), func(s *mongotest.Server) bool {
 		return s == primary
 	})
-	shard.Whole()
-	c.harms.add(storeAway, "", killed)
+	shard.AwaitHealthy()
+	c.harms.add(storeDown, "", killed)
 	c.count("elections", 1)
 	primary.Start()
 	return true
@@ -174,14 +174,14 @@ func (c *sharded) killPrimary(rng *rand.Rand) bool {
 // stepDown hands a shard over to a secondary, as an operator does before maintenance.
 func (c *sharded) stepDown(rng *rand.Rand) bool {
 	shard := c.shards[rng.IntN(2)]
-	primary := shard.Whole()
-	defer c.harms.add(storeAway, "", time.Now())
+	primary := shard.AwaitHealthy()
+	defer c.harms.add(storeDown, "", time.Now())
 	// On a busy machine, the secondaries are many seconds behind.
 	_, err := primary.Run(time.Minute, `{"replSetStepDown": 45, "secondaryCatchUpPeriodSecs": 40}`)
 	if err != nil {
-		c.say("the primary didn't step down: %v", err)
+		c.logLine("the primary didn't step down: %v", err)
 	}
-	if shard.Whole() == primary {
+	if shard.AwaitHealthy() == primary {
 		return false
 	}
 	c.count("elections", 1)
@@ -204,7 +204,7 @@ func (c *sharded) moveRows(rng *rand.Rand) bool {
 		`{"moveRange": "torture.pawl", "min": {"_id": {"$numberLong": "%d"}}, "toShard": %q}`,
 		int64(rng.Uint64()), to.Name)
 	if err != nil {
-		c.say("the rows didn't move: %v", err)
+		c.logLine("the rows didn't move: %v", err)
 		return false
 	}
 	n := max(0, c.cloned()-before)

@@ -26,7 +26,7 @@ type order struct {
 
 	mu      sync.Mutex
 	history []event
-	books   books
+	books   bankRecords
 	notes   []Note
 }
 
@@ -40,10 +40,10 @@ type ticket struct {
 
 // The kinds of credits.
 const (
-	kept      = "credit.kept"      // The bank deduplicates by idempotency key, and the handler declares that.
-	forgotten = "credit.forgotten" // The bank performs each call.
-	blind     = "credit.blind"     // The same, and the handler has no Find.
-	ledger    = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
+	dedupKind   = "credit.kept"      // The bank deduplicates by idempotency key, and the handler declares that.
+	noDedupKind = "credit.forgotten" // The bank performs each call.
+	noFindKind  = "credit.blind"     // The same, and the handler has no Find.
+	ledger      = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
 )
 
 // verb names a call. A new verb needs a case in Desk.do and in moves, and a place in newOrder.
@@ -112,7 +112,9 @@ type event struct {
 func newOrder(seed, number uint64) *order {
 	rng := rand.New(rand.NewPCG(seed, number))
 	percent := func(n int) bool { return rng.IntN(100) < n }
-	t := ticket{Name: fmt.Sprint("ticket-", number), Key: percent(50), Kind: oneOf(rng, kept, forgotten, blind)}
+	t := ticket{
+		Name: fmt.Sprint("ticket-", number), Key: percent(50), Kind: oneOf(rng, dedupKind, noDedupKind, noFindKind),
+	}
 	o := &order{ticket: t, bank: performs, dice: rng}
 	if percent(1) {
 		o.Kind = ledger
@@ -128,9 +130,9 @@ func newOrder(seed, number uint64) *order {
 	}
 	o.steps = append(o.steps, race)
 	if o.Kind != ledger && percent(4) {
-		o.Key, o.Kind, o.steps = false, reviewed, approvalSteps(rng)
+		o.Key, o.Kind, o.steps = false, approvalKind, approvalSteps(rng)
 	} else if o.Kind != ledger && percent(2) {
-		o.Key, o.Kind, o.steps = false, counted, countedSteps(rng)
+		o.Key, o.Kind, o.steps = false, quotaKind, countedSteps(rng)
 	}
 	if o.bank != performs || percent(4) {
 		o.steps = append(o.steps, []verb{observe, look, execute}[rng.IntN(2):])
@@ -150,8 +152,8 @@ func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
 
 func (o *order) age() time.Duration { return time.Since(o.begun) }
 
-// roll returns a number below n.
-func (o *order) roll(n int) int {
+// randomInt returns a number below n.
+func (o *order) randomInt(n int) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.dice.IntN(n)

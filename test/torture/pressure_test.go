@@ -34,7 +34,7 @@ func (r *run) slowCommits(hold func(time.Duration) bool) fault {
 		if length(r.T) == 0 {
 			period = 2 * commit
 		}
-		r.say("each commit takes %v", commit)
+		r.logLine("each commit takes %v", commit)
 		for end := time.Now().Add(period); time.Now().Before(end) && r.ctx.Err() == nil; {
 			hit = hold(commit) || hit
 		}
@@ -59,7 +59,7 @@ func (r *run) holdWriteLock(path string, d time.Duration) bool {
 	wait.Sleep(r.ctx, d)
 	err = tx.Rollback()
 	if time.Since(locked) > slowestWrite { // The test itself got no CPU, and broke the store's declared bounds.
-		r.harms.add(storeAway, "", locked)
+		r.harms.add(storeDown, "", locked)
 	}
 	return err == nil
 }
@@ -112,7 +112,7 @@ func (c *sharded) holdSecondaries(d time.Duration) bool {
 	defer wait.Sleep(c.ctx, betweenHolds)
 	var secondaries []*mongotest.Server
 	for _, shard := range c.shards {
-		primary := shard.Whole()
+		primary := shard.AwaitHealthy()
 		isPrimary := func(s *mongotest.Server) bool { return s == primary }
 		secondaries = append(secondaries, slices.DeleteFunc(slices.Clone(shard.Members), isPrimary)...)
 	}
@@ -123,9 +123,9 @@ func (c *sharded) holdSecondaries(d time.Duration) bool {
 	for _, s := range secondaries {
 		holding.Go(func() {
 			end := time.Now().Add(d)
-			s.Insist(failPoint, "alwaysOn")
+			s.RetryCommand(failPoint, "alwaysOn")
 			wait.Sleep(c.ctx, time.Until(end))
-			s.Insist(failPoint, "off")
+			s.RetryCommand(failPoint, "off")
 		})
 	}
 	holding.Wait()

@@ -19,21 +19,21 @@ import (
 // proxy forwards the instances' connections to the database. A fault offers a harm, which the proxy applies to the next
 // matching message.
 type proxy struct {
-	requests, responses, commits chan harm
+	requests, responses, commits chan netFault
 	clients                      sync.Map
 	commitDelay                  atomic.Int64 // of each confirmation of a commit, in nanoseconds
 	slowed                       atomic.Int64 // confirmations that were delayed
 }
 
-// harm holds a message back, and then delivers it or breaks the connection.
-type harm struct {
+// netFault holds a message back, and then delivers it or breaks the connection.
+type netFault struct {
 	delay   time.Duration
 	deliver bool
 	breaks  bool
 }
 
 func newProxy() *proxy {
-	return &proxy{requests: make(chan harm), responses: make(chan harm), commits: make(chan harm)}
+	return &proxy{requests: make(chan netFault), responses: make(chan netFault), commits: make(chan netFault)}
 }
 
 func (p *proxy) breakAll() {
@@ -67,7 +67,7 @@ func (p *proxy) to(t *testing.T, server string, edits ...func([]byte)) string {
 	return l.Addr().String()
 }
 
-func (p *proxy) carry(from, to net.Conn, harms, commits chan harm, edits ...func([]byte)) {
+func (p *proxy) carry(from, to net.Conn, harms, commits chan netFault, edits ...func([]byte)) {
 	defer to.Close()
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := from.Read(buffer)
@@ -77,7 +77,7 @@ func (p *proxy) carry(from, to net.Conn, harms, commits chan harm, edits ...func
 		for _, edit := range edits {
 			edit(buffer[:n])
 		}
-		h, ifCommit := harm{deliver: true}, commits
+		h, ifCommit := netFault{deliver: true}, commits
 		if !confirmsCommit(buffer[:n]) {
 			ifCommit = nil
 		}
@@ -115,7 +115,7 @@ func confirmsCommit(response []byte) bool {
 }
 
 func (p *proxy) faults() []fault {
-	offer := func(h harm, to ...chan harm) func(*rand.Rand) bool {
+	offer := func(h netFault, to ...chan netFault) func(*rand.Rand) bool {
 		return func(rng *rand.Rand) bool {
 			h := h
 			h.delay = oneOf[time.Duration](rng, 10, 20, 50, 50, 100, 200, 600, 1500) * time.Millisecond
@@ -128,9 +128,9 @@ func (p *proxy) faults() []fault {
 		}
 	}
 	return []fault{
-		{"connection delayed", 15, offer(harm{deliver: true}, p.requests, p.responses)},
-		{"connection broken", 15, offer(harm{breaks: true}, p.requests, p.responses)},
-		{"connection broken, and its request arrives late", 15, offer(harm{deliver: true, breaks: true}, p.requests)},
-		{"answer to a commit swallowed", 25, offer(harm{breaks: true}, p.commits)},
+		{"connection delayed", 15, offer(netFault{deliver: true}, p.requests, p.responses)},
+		{"connection broken", 15, offer(netFault{breaks: true}, p.requests, p.responses)},
+		{"connection broken, and its request arrives late", 15, offer(netFault{deliver: true, breaks: true}, p.requests)},
+		{"answer to a commit swallowed", 25, offer(netFault{breaks: true}, p.commits)},
 	}
 }

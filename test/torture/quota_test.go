@@ -15,7 +15,7 @@ import (
 // who never decides. Every order that gets a grant was therefore auto-approved.
 
 const (
-	counted    = "credit.counted"
+	quotaKind  = "credit.counted"
 	freeAmount = "20" // of each such order, and the limit of the auto-approval rule
 )
 
@@ -37,7 +37,7 @@ func countedSteps(rng *rand.Rand) [][]verb {
 
 // wasAutoApproved reports whether an order under the quota was approved.
 func (o *order) wasAutoApproved() bool {
-	return o.Kind == counted && slices.ContainsFunc(o.history, func(e event) bool {
+	return o.Kind == quotaKind && slices.ContainsFunc(o.history, func(e event) bool {
 		return e.verb == perform || e.State == approved || e.State == granted || e.State.isUsed()
 	})
 }
@@ -54,7 +54,7 @@ type quotaUsage struct {
 
 // add counts an order whose history is complete.
 func (p *quotaUsage) add(o *order) {
-	if o.Kind != counted {
+	if o.Kind != quotaKind {
 		return
 	}
 	p.mu.Lock()
@@ -92,12 +92,12 @@ func (p *quotaUsage) String() string {
 func (r *run) exceedQuota() {
 	await(r, "a request is past the count per day", func() error {
 		o := r.nextOrder()
-		o.Key, o.Kind, o.steps = false, counted, [][]verb{{ask}}
+		o.Key, o.Kind, o.steps = false, quotaKind, [][]verb{{ask}}
 		r.begin(o)
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		needsPeople := slices.ContainsFunc(o.history, func(e event) bool { return e.State == asked })
-		return unless(needsPeople || r.ctx.Err() != nil)
+		return errUnless(needsPeople || r.ctx.Err() != nil)
 	})
 }
 
@@ -127,7 +127,7 @@ func TestQuotaViolationsAreDetected(t *testing.T) {
 	} {
 		p := &quotaUsage{limit: 2}
 		for _, s := range c.answers {
-			p.add(&order{ticket: ticket{Kind: counted}, history: []event{{verb: ask, Answer: Answer{State: s}}}})
+			p.add(&order{ticket: ticket{Kind: quotaKind}, history: []event{{verb: ask, Answer: Answer{State: s}}}})
 		}
 		if got := p.verdict(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -88,7 +88,7 @@ func await(t testing.TB, what string, try func() error) {
 	}
 }
 
-func unless(done bool) error {
+func errUnless(done bool) error {
 	if done {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (r *run) play(callers int, disturb func()) {
 	defer r.abort()
 	defer finish()
 	r.begin = func(o *order) {
-		r.place(o)
+		r.runOrder(o)
 		r.count(placed, 1)
 		running.Go(func() { r.follow(busy, o) })
 	}
@@ -137,13 +137,13 @@ func (r *run) play(callers int, disturb func()) {
 
 func (r *run) nextOrder() *order { return newOrder(r.seed, r.number.Add(1)) }
 
-// place makes an order's calls.
-func (r *run) place(o *order) {
+// runOrder makes an order's calls.
+func (r *run) runOrder(o *order) {
 	o.begun = time.Now()
 	o.id = o.operationID(r.identity).String()
 	r.orders.Store(o.Name, o)
 	r.byID.Store(o.id, o)
-	turn := o.roll(2)
+	turn := o.randomInt(2)
 	for _, step := range o.steps {
 		var racing sync.WaitGroup
 		for i, v := range step[1:] {
@@ -160,7 +160,7 @@ func (r *run) place(o *order) {
 func (r *run) follow(busy context.Context, o *order) {
 	wait.Sleep(busy, auditAge-o.age())
 	r.audit(o)
-	again := o.roll(10) == 0
+	again := o.randomInt(10) == 0
 	if again {
 		r.inTurn(o, execute, giveUpAge)
 	}
@@ -194,7 +194,7 @@ func (r *run) audit(o *order) {
 func (r *run) inTurn(o *order, v verb, until time.Duration) Answer {
 	r.looking <- struct{}{}
 	defer func() { <-r.looking }()
-	return r.callWithRetry(o, v, o.roll(2), until)
+	return r.callWithRetry(o, v, o.randomInt(2), until)
 }
 
 // callWithRetry tries the instances in turn until one responds or the order is too old.
@@ -206,11 +206,11 @@ func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Ans
 		if v == observe && q.Credit == "" {
 			break
 		}
-		if o.roll(100) == 0 { // The caller hangs up early.
-			q.Patience = time.Duration(o.roll(20)) * time.Millisecond
+		if o.randomInt(100) == 0 { // The caller hangs up early.
+			q.Patience = time.Duration(o.randomInt(20)) * time.Millisecond
 		}
 		in := r.instances[turn%2]
-		if r.client != nil && r.client.asked.Load() < 16 && v != look && o.Kind != ledger && o.roll(16) == 0 {
+		if r.client != nil && r.client.asked.Load() < 16 && v != look && o.Kind != ledger && o.randomInt(16) == 0 {
 			in = r.client // While its server is down, the client would hold up all callers.
 		}
 		if a := in.ask(o, q); a.State != unanswered {
@@ -283,11 +283,11 @@ func (r *run) judge(o *order) {
 
 // judgeDoubt counts an uncalled order. False doubt fails the test, but doesn't end the run, so that the count is whole.
 func (r *run) judgeDoubt(o *order) {
-	switch d := o.doubt(&r.harms, r.lease); d {
+	switch d := o.findCause(&r.harms, r.lease); d {
 	case noDoubt:
-	case falseDoubt:
-		n := r.count(string(falseDoubt), 1)
-		r.count(string(falseDoubt)+": "+o.Kind, 1)
+	case noKnownCause:
+		n := r.count(string(noKnownCause), 1)
+		r.count(string(noKnownCause)+": "+o.Kind, 1)
 		if n <= 10 {
 			r.Errorf("FALSE DOUBT with %s=%d: %s", seedVariable, r.seed, o.evidence(&r.harms))
 		}
@@ -333,6 +333,6 @@ func (t tally) String() (text string) {
 	return text
 }
 
-func (r *run) say(format string, args ...any) {
+func (r *run) logLine(format string, args ...any) {
 	fmt.Printf("%s %-10s %s\n", time.Now().Format(clockFormat), path.Base(r.Name()), fmt.Sprintf(format, args...))
 }

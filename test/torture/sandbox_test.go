@@ -150,7 +150,7 @@ func (v volume) losePower(r *run) {
 // fill keeps the volume full for two seconds, and reports whether it was.
 func (v volume) fill(r *run) (full bool) {
 	v.mustBeMounted()
-	defer r.harms.add(storeAway, "", time.Now())
+	defer r.harms.add(storeDown, "", time.Now())
 	ballast, err := os.Create(filepath.Join(v.path, "ballast"))
 	must.Succeed(v, err)
 	var size int64

@@ -30,13 +30,13 @@ type timeline struct {
 
 // period is the time of one harm. A kill has no length.
 type period struct {
-	what        doubt
+	what        unknownCause
 	instance    string // empty for the store
 	from, until time.Time
 }
 
 // add records a harm that ends now.
-func (t *timeline) add(what doubt, instance string, from time.Time) {
+func (t *timeline) add(what unknownCause, instance string, from time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.periods = append(t.periods, period{what: what, instance: instance, from: from, until: time.Now()})
@@ -53,7 +53,7 @@ func (t *timeline) between(from, until time.Time) (found []period) {
 	return found
 }
 
-func (t *timeline) has(what doubt, instance string, from, until time.Time) bool {
+func (t *timeline) has(what unknownCause, instance string, from, until time.Time) bool {
 	return slices.ContainsFunc(t.between(from, until), func(p period) bool {
 		return p.what == what && p.instance == instance
 	})
@@ -74,7 +74,7 @@ func (t *timeline) wrote() {
 	now := time.Now()
 	silence := now.Sub(t.lastWrite)
 	if !t.lastWrite.IsZero() && (silence > slowestWrite || t.suspect && silence > time.Second) {
-		t.periods = append(t.periods, period{what: storeAway, from: t.lastWrite, until: now})
+		t.periods = append(t.periods, period{what: storeDown, from: t.lastWrite, until: now})
 	}
 	t.lastWrite = now
 	t.suspect = t.outage

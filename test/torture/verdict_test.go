@@ -57,7 +57,8 @@ func (o *order) verdict() (found []string) {
 		find(twice, e.Rows > 1)
 		find(revokedRan, e.State == revoked && o.books.calls+last.Rows > 0)
 		find(falseFailure, e.State == failed && !o.books.declined && o.uncalled() == nil)
-		find(unapprovedRan, o.needsApproval() && o.Kind != counted && e.verb == perform && !o.approvedBefore(e)) // [Q5]
+		// [Q5]
+		find(unapprovedRan, o.needsApproval() && o.Kind != quotaKind && e.verb == perform && !o.approvedBefore(e))
 		find(falseAlarm, e.Marked)
 		find(wrongAnswer, e.State == unexpected)
 		switch {
@@ -229,7 +230,7 @@ func TestVerdictDetectsViolations(t *testing.T) {
 	} {
 		o, now := &order{}, time.Duration(0)
 		if strings.HasPrefix(history, "ask") {
-			o.Kind = reviewed
+			o.Kind = approvalKind
 		}
 		for word := range strings.FieldsSeq(history) {
 			if now += time.Second; word == "later" {
@@ -240,7 +241,7 @@ func TestVerdictDetectsViolations(t *testing.T) {
 			a := Answer{State: state(part[1]), Text: "credit", First: part[2] == "first", Marked: part[2] == "marked"}
 			o.history = append(o.history, event{verb: verb(part[0]), from: now, to: now + 1, Answer: a})
 			if verb(part[0]) == perform {
-				o.books = books{calls: 1, credits: []string{"credit"}}
+				o.books = bankRecords{calls: 1, credits: []string{"credit"}}
 			}
 		}
 		if got := o.verdict(); !slices.Equal(got, want) {

@@ -12,9 +12,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// Installed returns the directory of an environment, such as "node", and skips the test if the environment is missing.
+// RequireEnv returns the directory of an environment, such as "node", and skips the test if the environment is missing.
 // root is the absolute path of the repository.
-func Installed(tb testing.TB, root, name string) string {
+func RequireEnv(tb testing.TB, root, name string) string {
 	tb.Helper()
 	needtest.SecondTier(tb, needtest.Languages)
 	dir := filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(root, ".cache")), "agents", name)
@@ -28,10 +28,10 @@ func Installed(tb testing.TB, root, name string) string {
 // examples, the sweep's driver for them, the installed frameworks, and pawl-client compiled from the working tree.
 func TypeScript(tb testing.TB, root, parent string) string {
 	tb.Helper()
-	modules := filepath.Join(Installed(tb, root, "npm"), "node_modules")
+	modules := filepath.Join(RequireEnv(tb, root, "npm"), "node_modules")
 	// Node.js also searches parent directories, so the shared node_modules stays unchanged.
 	client := filepath.Join(parent, "node_modules", "pawl-client")
-	compile := exec.CommandContext(tb.Context(), Installed(tb, root, "node")+"/bin/node", modules+"/.bin/tsc",
+	compile := exec.CommandContext(tb.Context(), RequireEnv(tb, root, "node")+"/bin/node", modules+"/.bin/tsc",
 		"--outDir", client+"/dist", "--typeRoots", modules+"/@types")
 	compile.Dir = filepath.Join(root, "sdk/typescript")
 	if out, err := compile.CombinedOutput(); err != nil {

@@ -3,8 +3,9 @@ package formattest
 
 import "testing"
 
-// Frozen fails the test unless got has exactly the bytes of want. If it fails, change the code, never the expectation.
-func Frozen(tb testing.TB, got, want string) {
+// WantBytes fails the test unless got has exactly the bytes of want. If it fails, change the code, never the
+// expectation.
+func WantBytes(tb testing.TB, got, want string) {
 	tb.Helper()
 	if got != want {
 		tb.Errorf("got %+q, want %+q", got, want)

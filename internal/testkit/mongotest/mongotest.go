@@ -1,5 +1,5 @@
 // Package mongotest runs real MongoDB replica sets and sharded clusters for tests, from the binaries that
-// test/setup installs. Start with a [Lab].
+// test/setup installs. Start with a [Launcher].
 //
 // The servers listen on the loopback interface and require no authentication by default. If the test process
 // dies, its servers stop and their data is removed.
@@ -32,14 +32,14 @@ import (
 // timeout limits each wait. It is generous, because only a failing test reaches it.
 const timeout = 3 * time.Minute
 
-// Programs returns the directory that contains mongod and mongos. It skips the test in the first tier, and calls
+// BinDir returns the directory that contains mongod and mongos. It skips the test in the first tier, and calls
 // needtest.Missing if MongoDB isn't installed.
-func Programs(tb testing.TB) string {
+func BinDir(tb testing.TB) string {
 	tb.Helper()
 	return findPackage(tb, "mongodb-8.3")
 }
 
-// Tools is like [Programs] for mongodump and mongorestore.
+// Tools is like [BinDir] for mongodump and mongorestore.
 func Tools(tb testing.TB) string {
 	tb.Helper()
 	return findPackage(tb, "mongo-tools-100.13")
@@ -60,8 +60,8 @@ func findPackage(tb testing.TB, name string) string {
 	return dir + "/bin"
 }
 
-// A Lab starts servers, and stops them when the test ends.
-type Lab struct {
+// A Launcher starts servers, and stops them when the test ends.
+type Launcher struct {
 	testing.TB
 	Folder string // the parent of the data directories; the default is /dev/shm if it has room
 }
@@ -71,7 +71,7 @@ type Server struct {
 	Address string
 	Client  *mongo.Client // connected only to this server
 
-	lab     Lab
+	lab     Launcher
 	dir     string
 	command []string
 	process *exec.Cmd
@@ -79,7 +79,7 @@ type Server struct {
 }
 
 // Await calls try until it succeeds, and fails the test after three minutes. what describes the condition.
-func (l Lab) Await(what string, try func() error) {
+func (l Launcher) Await(what string, try func() error) {
 	l.Helper()
 	end := time.Now().Add(timeout)
 	for err := try(); err != nil; err = try() {
@@ -91,7 +91,7 @@ func (l Lab) Await(what string, try func() error) {
 }
 
 // Connect returns a client that is disconnected when the test ends.
-func (l Lab) Connect(uri string) *mongo.Client {
+func (l Launcher) Connect(uri string) *mongo.Client {
 	client, err := mongo.Connect(options.Client().ApplyURI(uri))
 	must.Succeed(l, err)
 	l.Cleanup(func() {
@@ -104,7 +104,7 @@ func (l Lab) Connect(uri string) *mongo.Client {
 
 // freePort returns an unused port below the ephemeral range, so that no outgoing connection can take it while its
 // server restarts.
-func (l Lab) freePort() (port string) {
+func (l Launcher) freePort() (port string) {
 	l.Await("a port is free", func() error {
 		port = fmt.Sprint(10000 + rand.IntN(22000))
 		free, err := net.Listen("tcp", "127.0.0.1:"+port)
@@ -116,8 +116,8 @@ func (l Lab) freePort() (port string) {
 	return port
 }
 
-func (l Lab) startServer(program string, args ...string) *Server {
-	program, port := filepath.Join(Programs(l), program), l.freePort()
+func (l Launcher) startServer(program string, args ...string) *Server {
+	program, port := filepath.Join(BinDir(l), program), l.freePort()
 	var disk string // Containers often have little shared memory.
 	if exec.Command("sh", "-c", `[ $(df --output=avail /dev/shm | tail -n 1) -gt 4000000 ]`).Run() == nil {
 		disk = "/dev/shm"
@@ -141,8 +141,8 @@ func (l Lab) startServer(program string, args ...string) *Server {
 	return s
 }
 
-// Mongod starts a server, and returns without waiting until it is ready.
-func (l Lab) Mongod(args ...string) *Server {
+// StartMongod starts a server, and returns without waiting until it is ready.
+func (l Launcher) StartMongod(args ...string) *Server {
 	args = append(args,
 		"--dbpath=.", "--wiredTigerCacheSizeGB=1", "--setParameter=minSnapshotHistoryWindowInSeconds=10")
 
@@ -185,8 +185,8 @@ func (s *Server) Run(limit time.Duration, format string, args ...any) (bson.Raw,
 	return s.Client.Database("admin").RunCommand(ctx, command).Raw()
 }
 
-// Insist is like [Server.Run], but retries the command until it succeeds.
-func (s *Server) Insist(format string, args ...any) (response bson.Raw) {
+// RetryCommand is like [Server.Run], but retries the command until it succeeds.
+func (s *Server) RetryCommand(format string, args ...any) (response bson.Raw) {
 	s.lab.Helper()
 	s.lab.Await(format+" succeeds", func() (err error) {
 		response, err = s.Run(timeout, format, args...)
@@ -202,25 +202,25 @@ type Set struct {
 }
 
 // Set starts a replica set, and waits until it has a primary and all other members are secondaries.
-func (l Lab) Set(name string, members int, args ...string) Set {
+func (l Launcher) Set(name string, members int, args ...string) Set {
 	set := Set{Name: name}
 	var list []string
 	for i := range members {
-		set.Members = append(set.Members, l.Mongod(append(args, "--replSet="+name, "--oplogSize=256")...))
+		set.Members = append(set.Members, l.StartMongod(append(args, "--replSet="+name, "--oplogSize=256")...))
 		list = append(list, fmt.Sprintf(`{"_id": %d, "host": %q}`, i, set.Members[i].Address))
 	}
 	for _, s := range set.Members {
-		s.Insist(`{"ping": 1}`)
+		s.RetryCommand(`{"ping": 1}`)
 	}
-	set.Members[0].Insist(`{"replSetInitiate": {"_id": %q, "members": [%s], `+
+	set.Members[0].RetryCommand(`{"replSetInitiate": {"_id": %q, "members": [%s], `+
 		`"settings": {"electionTimeoutMillis": 3000, "heartbeatIntervalMillis": 500}}}`,
 		name, strings.Join(list, ","))
-	set.Whole()
+	set.AwaitHealthy()
 	return set
 }
 
-// Whole waits until one member is the primary and all others are secondaries. It returns the primary.
-func (set Set) Whole() (primary *Server) {
+// AwaitHealthy waits until one member is the primary and all others are secondaries. It returns the primary.
+func (set Set) AwaitHealthy() (primary *Server) {
 	set.Members[0].lab.Await(set.Name+" is healthy", func() error {
 		primary = nil
 		for _, s := range set.Members {
@@ -255,20 +255,20 @@ func URI(servers ...*Server) string {
 	return fmt.Sprintf("mongodb://%s/test%x", Hosts(servers...), rand.Uint64())
 }
 
-// Routers starts a cluster that has no shards yet, and returns its n routers. args are passed to the routers.
-func (l Lab) Routers(n int, args ...string) (routers []*Server) {
+// StartRouters starts a cluster that has no shards yet, and returns its n routers. args are passed to the routers.
+func (l Launcher) StartRouters(n int, args ...string) (routers []*Server) {
 	config := l.Set("config", 1, "--configsvr")
 	for range n {
 		routers = append(routers,
 			l.startServer("mongos", append(args, "--configdb=config/"+Hosts(config.Members...))...))
 	}
 	for _, r := range routers {
-		r.Insist(`{"ping": 1}`)
+		r.RetryCommand(`{"ping": 1}`)
 	}
 	return routers
 }
 
 // AddShard adds a replica set to the cluster of the router s. The set must have been started with --shardsvr.
 func (s *Server) AddShard(set Set) {
-	s.Insist(`{"addShard": "%s/%s"}`, set.Name, Hosts(set.Members...))
+	s.RetryCommand(`{"addShard": "%s/%s"}`, set.Name, Hosts(set.Members...))
 }

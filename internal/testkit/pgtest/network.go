@@ -17,9 +17,9 @@ type Network struct {
 	response func([]byte) error
 }
 
-// Disturb sets hooks that receive each request before it is sent, and the start of each response before the
+// SetHooks sets hooks that receive each request before it is sent, and the start of each response before the
 // client reads it. A hook can block. If it returns an error, the connection is closed. Either hook can be nil.
-func (n *Network) Disturb(request, response func([]byte) error) {
+func (n *Network) SetHooks(request, response func([]byte) error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.request, n.response = request, response
@@ -36,9 +36,9 @@ func (n *Network) SetDown(down bool) {
 	n.conns = nil
 }
 
-// Silence discards everything that the existing connections send from now on. They get no error, as if their
+// DropTraffic discards everything that the existing connections send from now on. They get no error, as if their
 // server had stopped responding.
-func (n *Network) Silence() {
+func (n *Network) DropTraffic() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {

@@ -9,9 +9,9 @@ import (
 // TestMain has called Main, and otherwise starts a server for this test.
 func NewDatabase(tb testing.TB) string {
 	tb.Helper()
-	major := Newest(tb)
+	major := NewestVersion(tb)
 	if os.Getenv(sharedVariable(major)) != "" {
-		return Shared(tb, major).Database(tb)
+		return SharedServer(tb, major).Database(tb)
 	}
 	return Start(tb, major, nil).Database(tb)
 }

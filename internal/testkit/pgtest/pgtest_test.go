@@ -41,7 +41,7 @@ func TestSharedServerRunsForEachVersion(t *testing.T) {
 			if !slices.Contains(pgtest.Versions(t), major) {
 				t.Skipf("no test runs on PostgreSQL %d; run make setup, and unset PAWL_POSTGRES", major)
 			}
-			s := pgtest.Shared(t, major)
+			s := pgtest.SharedServer(t, major)
 			dsn := pgtest.With(s.Database(t), s.Role(t), "options=-c jit=on")
 			if got := query(t, dsn, "SELECT left(current_setting('server_version'), 2) || current_setting('jit') "+
 				"|| current_setting('fsync')"); got != version+"onon" {
@@ -52,7 +52,7 @@ func TestSharedServerRunsForEachVersion(t *testing.T) {
 }
 
 func TestStandbyAndPooler(t *testing.T) {
-	primary := pgtest.Start(t, pgtest.Newest(t), nil)
+	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby := primary.Standby(t)
 	pooled := primary.Pooler(t, primary.DSN("postgres", "postgres"))
 	if query(t, standby.DSN("postgres", "postgres"), "SELECT pg_is_in_recovery()::text") != "true" {
@@ -65,7 +65,7 @@ func TestStandbyAndPooler(t *testing.T) {
 }
 
 func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
-	config, err := pgx.ParseConfig(pgtest.Shared(t, pgtest.Newest(t)).DSN("postgres", "postgres"))
+	config, err := pgx.ParseConfig(pgtest.SharedServer(t, pgtest.NewestVersion(t)).DSN("postgres", "postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	requests, responses := 0, 0
-	network.Disturb(func([]byte) error { requests++; return nil }, func([]byte) error { responses++; return nil })
+	network.SetHooks(func([]byte) error { requests++; return nil }, func([]byte) error { responses++; return nil })
 	for range 3 {
 		if _, err := conn.Exec(t.Context(), "SELECT 1", pgx.QueryExecModeExec); err != nil {
 			t.Fatal(err)
@@ -85,7 +85,7 @@ func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
 	if requests != 3 || responses != 3 {
 		t.Errorf("%d requests and %d responses, want 3 of each", requests, responses)
 	}
-	network.Disturb(nil, func([]byte) error { return pgtest.ErrCut })
+	network.SetHooks(nil, func([]byte) error { return pgtest.ErrCut })
 	if _, err := conn.Exec(t.Context(), "SELECT 1", pgx.QueryExecModeExec); err == nil || !conn.IsClosed() {
 		t.Errorf("a lost response: %v", err)
 	}
@@ -98,7 +98,7 @@ func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
 // TestServersStopWhenTestProcessDies kills a test process, and waits until its servers and their directories are gone.
 func TestServersStopWhenTestProcessDies(t *testing.T) {
 	const variable = "PAWL_PGTEST_ABANDON"
-	major := pgtest.Newest(t)
+	major := pgtest.NewestVersion(t)
 	if os.Getenv(variable) != "" {
 		dir := query(t, pgtest.Start(t, major, nil).DSN("postgres", "postgres"),
 			"SELECT current_setting('unix_socket_directories')")

@@ -21,9 +21,9 @@ type SlowLink struct {
 // SetDelay makes each later commit take at least d. Commits that overlap don't wait for each other.
 func (l *SlowLink) SetDelay(d time.Duration) { l.delay.Store(int64(d)) }
 
-// DistantStandby runs a synchronous standby behind a SlowLink, which starts with no delay. The server must come
+// StartSlowStandby runs a synchronous standby behind a SlowLink, which starts with no delay. The server must come
 // from [Start].
-func (s *Server) DistantStandby(tb testing.TB) *SlowLink {
+func (s *Server) StartSlowStandby(tb testing.TB) *SlowLink {
 	tb.Helper()
 	const socket = ".s.PGSQL.5432"
 	standby := s.Standby(tb)

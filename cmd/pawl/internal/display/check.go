@@ -67,7 +67,7 @@ func surveyRows(s server.Survey) (rows Table) {
 	}
 	for _, r := range s.Rules {
 		rows = append(rows, []any{"rule", r.Rule})
-		for _, a := range r.Answerers {
+		for _, a := range r.Approvers {
 			rows = append(rows, []any{"  by", describeApprover(a) + "; " + describeTenants(a)})
 		}
 		switch {

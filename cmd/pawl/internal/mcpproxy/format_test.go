@@ -13,12 +13,12 @@ import (
 
 func TestFormatOfURL(t *testing.T) {
 	name, origin := Target{URL: "https://mcp.example:8443/caf\u00e9?a=1"}.Identify()
-	formattest.Frozen(t, name, "mcp.example-e20444d5")
-	formattest.Frozen(t, origin, "Asked through pawl mcp (headers 52133ddf).")
+	formattest.WantBytes(t, name, "mcp.example-e20444d5")
+	formattest.WantBytes(t, origin, "Asked through pawl mcp (headers 52133ddf).")
 
 	header := http.Header{"X-Team": {"b", "\u00e9"}, "Authorization": {`Bearer "1"`}}
 	_, origin = Target{URL: "https://mcp.example", Header: header}.Identify()
-	formattest.Frozen(t, origin, "Asked through pawl mcp (headers 25334e50).")
+	formattest.WantBytes(t, origin, "Asked through pawl mcp (headers 25334e50).")
 }
 
 func TestFormatOfCommand(t *testing.T) {
@@ -30,12 +30,12 @@ func TestFormatOfCommand(t *testing.T) {
 		{command: "node --inspect billing.js", name: "node-91ccbdf1"},
 	} {
 		name, origin := identifyCommand(strings.Fields(c.command), "/srv/caf\u00e9", variables)
-		formattest.Frozen(t, name, c.name)
-		formattest.Frozen(t, origin, "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
+		formattest.WantBytes(t, name, c.name)
+		formattest.WantBytes(t, origin, "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
 	}
 
 	_, origin := identifyCommand([]string{"billing"}, "/\xff"+strings.Repeat("\u00e9", 200), nil)
-	formattest.Frozen(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1),
+	formattest.WantBytes(t, strings.Replace(origin, strings.Repeat("\u00e9", 148), "*", 1),
 		"Asked through pawl mcp in /?* (environment 4f53cda1).")
 }
 
@@ -51,7 +51,8 @@ func TestOriginSurvivesARestart(t *testing.T) {
 		GNOME_TERMINAL_SCREEN GNOME_TERMINAL_SERVICE KONSOLE_DBUS_SERVICE KONSOLE_DBUS_SESSION KONSOLE_DBUS_WINDOW
 		SHELL_SESSION_ID KITTY_WINDOW_ID KITTY_PID WEZTERM_PANE ALACRITTY_WINDOW_ID`
 	for name := range strings.FieldsSeq(names) {
-		formattest.Frozen(t, originWith(name+"=1"), "Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
+		formattest.WantBytes(t, originWith(name+"=1"),
+			"Asked through pawl mcp in /srv/caf\u00e9 (environment 0d3192fd).")
 	}
 }
 
@@ -68,13 +69,13 @@ func TestOriginHasAllThatCanSelectAnAccount(t *testing.T) {
 func TestOriginIgnoresCodexDirectoriesInPath(t *testing.T) {
 	path := func(dirs ...string) string { return "PATH=" + strings.Join(dirs, string(os.PathListSeparator)) }
 	const codex = "/ann/.codex/tmp/arg0-linux/codex-arg0"
-	formattest.Frozen(t,
+	formattest.WantBytes(t,
 		originWith(path(codex+"i9o7kL", "/opt", codex+"vNcViS", "/bin")),
 		originWith(path("/opt", "/bin")))
 
 	for _, kept := range []string{
 		path(codex+"i9o7kL/live", "/bin"), path("/codex-arg0live", "/bin"), path("", "/bin", ""), "PATH=",
 	} {
-		formattest.Frozen(t, strings.Join(stableVariables([]string{kept}), " "), kept)
+		formattest.WantBytes(t, strings.Join(stableVariables([]string{kept}), " "), kept)
 	}
 }

@@ -122,7 +122,7 @@ func salvageEnvelope(b []byte) (m message) {
 	if found := trailingIDPattern.FindSubmatch(b[max(0, len(b)-tailBytes):]); found != nil {
 		m.ID = bytes.Clone(found[1])
 	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(b), toolcall.Lenient())
+	d := jsontext.NewDecoder(bytes.NewBuffer(b), toolcall.LenientJSON())
 	for _, err := d.ReadToken(); err == nil; {
 		value, _ := d.ReadValue()
 		name := toolcall.Read[string](value)

@@ -105,7 +105,7 @@ func (p *process) readOutput() {
 		if len(bytes.TrimSpace(line)) == 0 {
 			return true
 		}
-		m, err := parseMessage(line, toolcall.Lenient())
+		m, err := parseMessage(line, toolcall.LenientJSON())
 		if err == nil {
 			p.group.reclaimTerminal()
 		}

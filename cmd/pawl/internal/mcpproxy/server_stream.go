@@ -93,7 +93,7 @@ func (e *endpoint) readMessages(r *http.Response, s *serverStream) {
 		return
 	}
 	eachEvent(r.Body, s, func(data []byte) {
-		m, err := parseMessage(data, toolcall.Lenient())
+		m, err := parseMessage(data, toolcall.LenientJSON())
 		e.deliver(s, m, err)
 	})
 }
@@ -111,7 +111,7 @@ func readBody(r *http.Response) (body []byte) {
 
 // parseResponseTo returns the message in body if it is the JSON-RPC response to request.
 func parseResponseTo(body []byte, request message) (message, bool) {
-	m, err := parseMessage(body, toolcall.Lenient())
+	m, err := parseMessage(body, toolcall.LenientJSON())
 	if err != nil || !request.isRequest() || m.Method != "" || !bytes.Equal(m.ID, request.ID) {
 		return message{}, false
 	}

@@ -84,7 +84,7 @@ func TestKilledMoveNeverLeavesTwoStores(t *testing.T) { // [A15]
 func TestMoveKeepsUnusualValues(t *testing.T) {
 	for _, major := range pgtest.Versions(t) {
 		f := newFixture(t)
-		f.to.URL = pgtest.Shared(t, major).Database(t)
+		f.to.URL = pgtest.SharedServer(t, major).Database(t)
 		scoped := newOperation(f.file, "scopes")
 		scoped.Caller.Scopes = []string{"a", "b"}
 		f.settle(f.file, f.admit(f.file, scoped), []byte{0, 0xff})
@@ -176,7 +176,7 @@ func TestRejectedMoveLeavesFileUsable(t *testing.T) {
 			f.execInFile("UPDATE pawl_operations SET created_at = created_at + 3600000000")
 		},
 		"encoding is SQL_ASCII": func(f *fixture) {
-			f.to.URL = pgtest.Shared(f, pgtest.Newest(f)).Database(f, "ENCODING 'SQL_ASCII'")
+			f.to.URL = pgtest.SharedServer(f, pgtest.NewestVersion(f)).Database(f, "ENCODING 'SQL_ASCII'")
 		},
 		"cannot copy the operations": func(f *fixture) { f.execInFile("UPDATE pawl_operations SET reason = char(0)") },
 		"accepted 0 of 1 rows": func(f *fixture) {
@@ -227,7 +227,7 @@ func TestMoveWorksThroughPoolerAndWarnsOfOwnTables(t *testing.T) {
 	f := newFixture(t)
 	f.accepts("sqlite:" + f.path)
 	f.execInFile("CREATE TABLE ledger (id INTEGER PRIMARY KEY AUTOINCREMENT)")
-	f.to.URL = pgtest.Shared(t, pgtest.Newest(t)).Pooler(t, f.to.URL)
+	f.to.URL = pgtest.SharedServer(t, pgtest.NewestVersion(t)).Pooler(t, f.to.URL)
 	var progress string
 	must.Succeed(f, Run(t.Context(), f.path, f.to, func(line string) { progress += line + "\n" }))
 	if strings.Count(progress, "Warning") != 1 || !strings.Contains(progress, `"ledger"`) {

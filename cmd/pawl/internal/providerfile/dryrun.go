@@ -239,7 +239,7 @@ func (s *mockProvider) execute(ctx context.Context) (op pawl.Operation, err erro
 		if pass == 1 && (s.persists || s.needsWebhook()) { // the rest of the call window would show nothing new
 			elapsed.Add(int64(t.CallWindow))
 		}
-		if err := cmp.Or(core.Unseal(gate).Recover(ctx), ctx.Err()); err != nil {
+		if err := cmp.Or(core.Unwrap(gate).Recover(ctx), ctx.Err()); err != nil {
 			return op, err
 		}
 	}

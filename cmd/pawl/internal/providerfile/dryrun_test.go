@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-const ready = "../../../../deploy/providers/"
+const providersDir = "../../../../deploy/providers/"
 
 // The test compares the calls, the status, and the number of actions in each scenario.
 func TestDryRunReportsEachScenario(t *testing.T) {
@@ -31,11 +31,11 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		"example:", "code_at: [error]\ntry_later: {codes: [busy], for: 1h, pause: 10m}\nexample:", "[paid]", "[true]")
 	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
 	for path, want := range map[string]string{
-		ready + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
-		ready + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
-		ready + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
+		providersDir + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
+		providersDir + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
+		providersDir + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
 		// This file compares no details.
-		ready + "github-issue.yaml": start + "call lookup needs_reconciliation 0" +
+		providersDir + "github-issue.yaml": start + "call lookup needs_reconciliation 0" +
 			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later,
 		onlyWebhook:                           unheard + "; call failed 0; call needs_reconciliation 0; " + unheard + "; " + unheard,
 		inside200:                             start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
@@ -96,7 +96,7 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 				`[{"body":null},`+issue+`]`),
 		},
 	} {
-		p := loadWithServer(t, ready+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
+		p := loadWithServer(t, providersDir+name+".yaml", func(w http.ResponseWriter, r *http.Request) {
 			got := strings.TrimSpace(r.Method + " " + r.RequestURI + " " + r.Header.Get("Idempotency-Key") + " " +
 				string(must.Value(io.ReadAll(r.Body))))
 			if routes[got] == nil || r.Header.Get("Authorization") != "Bearer SECRET" {

@@ -16,8 +16,8 @@ import (
 
 func TestCallsShareOneToken(t *testing.T) {
 	// Servers write a byte order mark, a number as a string, and the type text/plain.
-	tokens := play(respond(200, "\ufeff"+`{"access_token": "t", "expires_in": "3600"}`))
-	p := loadWithServer(t, copied(t, payPalFile), with(tokens.ServeHTTP, "Content-Type", "text/plain"))
+	tokens := newScript(respond(200, "\ufeff"+`{"access_token": "t", "expires_in": "3600"}`))
+	p := loadWithServer(t, copyEdited(t, payPalFile), withHeaders(tokens.ServeHTTP, "Content-Type", "text/plain"))
 	var calls sync.WaitGroup
 	for range 20 {
 		calls.Go(func() {
@@ -40,7 +40,7 @@ func TestCallsShareOneToken(t *testing.T) {
 
 // Some providers return the same token until it expires. Pawl must not fetch it again for each call.
 func TestNearlyExpiredTokenIsReused(t *testing.T) {
-	p := loadWithServer(t, copied(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
+	p := loadWithServer(t, copyEdited(t, payPalFile), respond(200, `{"access_token": "t", "expires_in": 50}`))
 	got := must.Value(p.accessToken(t.Context()))
 	if left := got.renewAt.Sub(got.fetchedAt); left <= 0 || left >= 50*time.Second {
 		t.Errorf("the token is renewed after %v", left)
@@ -49,7 +49,7 @@ func TestNearlyExpiredTokenIsReused(t *testing.T) {
 
 func TestSecretInForm(t *testing.T) {
 	const settings = "  secret_in_form: true\n  scopes: [a, b]\n  form: {audience: api}\n  client_id:"
-	p := loadWithServer(t, copied(t, payPalFile, "  client_id:", settings),
+	p := loadWithServer(t, copyEdited(t, payPalFile, "  client_id:", settings),
 		func(w http.ResponseWriter, r *http.Request) {
 			const want = "audience=api&client_id=CLIENT-ID&client_secret=the-secret" +
 				"&grant_type=client_credentials&scope=a+b"
@@ -69,14 +69,14 @@ func TestNoCallIsSentWithoutToken(t *testing.T) {
 		pause time.Duration
 	}{
 		"rejected":      {h: respond(401, "private"), alarm: true},
-		"rate limit":    {h: with(respond(429, "private"), "Retry-After", "90"), pause: 90 * time.Second},
+		"rate limit":    {h: withHeaders(respond(429, "private"), "Retry-After", "90"), pause: 90 * time.Second},
 		"broken":        {h: hangUp},
-		"redirect":      {h: with(respond(307, ""), "Location", "/private")},
+		"redirect":      {h: withHeaders(respond(307, ""), "Location", "/private")},
 		"no token":      {h: respond(200, "<html>private")},
-		"a token's end": {h: with(respond(200, `{"access_token": "a\nprivate"}`), "Content-Type", "application/json")},
+		"a token's end": {h: withHeaders(respond(200, `{"access_token": "a\nprivate"}`), "Content-Type", "application/json")},
 	} {
-		requests := play(c.h)
-		p := loadWithServer(t, copied(t, payPalFile), requests.ServeHTTP)
+		requests := newScript(c.h)
+		p := loadWithServer(t, copyEdited(t, payPalFile), requests.ServeHTTP)
 		out, err := p.perform(t.Context(), core.Call{Operation: driver.Operation{Intent: p.exampleIntent()}})
 		alarm := driver.ReasonOf(out.Problem) == rules.ReasonCredentials
 		if err != nil || out.Type != rules.OutcomeNotSent || alarm != c.alarm || out.RetryAfter != c.pause ||

@@ -132,7 +132,7 @@ func (m *payPal) show(w http.ResponseWriter, status int, refund object, whole bo
 func startPayPal(t *testing.T, s payPalState) (*rig, *payPal) {
 	s.byKey = map[string]object{}
 	m := &payPal{payPalState: s}
-	return newRig(t, copied(t, payPalFile), m.ServeHTTP), m
+	return newRig(t, copyEdited(t, payPalFile), m.ServeHTTP), m
 }
 
 func refundOf(value string) string {
@@ -179,9 +179,9 @@ func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 			r, m := startPayPal(t, c.mock)
 			r.want(r.execute("k", c.details), c.first, c.shows)
 			r.restart()
-			r.after(time.Minute)
+			r.recoverIn(time.Minute)
 			m.change(func(s *payPalState) { s.status = cmp.Or(c.later, "COMPLETED") })
-			r.want(r.end(), c.last, c.ends)
+			r.want(r.recoverAll(), c.last, c.ends)
 			if s := m.state(); len(s.refunds) != c.refunds || s.tokens != 1 {
 				t.Errorf("PayPal made %d refunds and %d tokens, want %d and 1", len(s.refunds), s.tokens, c.refunds)
 			}
@@ -201,17 +201,17 @@ func TestPendingForDays(t *testing.T) {
 	const kept = "the provider's ID is 1JU08902781691411"
 	r, m := startPayPal(t, payPalState{status: "PENDING"})
 	r.execute("k", "")
-	r.want(r.after(72*time.Hour), pawl.StatusUnknown, "pending", kept)
+	r.want(r.recoverIn(72*time.Hour), pawl.StatusUnknown, "pending", kept)
 	m.change(func(s *payPalState) { s.limited = 1 })
-	r.want(r.after(time.Hour), pawl.StatusUnknown, "429", kept)
-	r.want(r.after(time.Hour), pawl.StatusUnknown, "pending", kept)
+	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "429", kept)
+	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "pending", kept)
 
 	m.change(func(s *payPalState) { s.limited = 2 })
-	r.after(time.Hour)
-	r.want(r.after(time.Hour), pawl.StatusNeedsReconciliation, "lookups still fail", kept)
+	r.recoverIn(time.Hour)
+	r.want(r.recoverIn(time.Hour), pawl.StatusNeedsReconciliation, "lookups still fail", kept)
 	m.change(func(s *payPalState) { s.status = "COMPLETED" })
 	r.restart() // a new gate looks up the waiting operations immediately
-	r.want(r.after(0), pawl.StatusSucceeded)
+	r.want(r.recoverIn(0), pawl.StatusSucceeded)
 	if calls := m.state().calls; calls != 1 {
 		t.Errorf("PayPal got %d calls", calls)
 	}
@@ -223,7 +223,7 @@ func TestTokenEndsEarly(t *testing.T) {
 	m.change(func(s *payPalState) { s.token = "" })
 	must.Value(r.provider.accessToken(t.Context())).fetchedAt = time.Now().Add(-time.Hour)
 	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
-	r.want(r.after(time.Minute), pawl.StatusSucceeded)
+	r.want(r.recoverIn(time.Minute), pawl.StatusSucceeded)
 	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.alarms() != 0 {
 		t.Errorf("%d tokens, %d refunds, and %d alarms; want 2, 2, and none", s.tokens, len(s.refunds), r.alarms())
 	}
@@ -231,7 +231,8 @@ func TestTokenEndsEarly(t *testing.T) {
 
 // TestNewTokenIsRejected: the provider gives tokens, but accepts none.
 func TestNewTokenIsRejected(t *testing.T) {
-	r := newRig(t, copied(t, payPalFile), play(respond(200, `{"access_token": "t"}`), respond(401, "{}")).ServeHTTP)
+	r := newRig(t, copyEdited(t, payPalFile),
+		newScript(respond(200, `{"access_token": "t"}`), respond(401, "{}")).ServeHTTP)
 	r.want(r.execute("k", ""), pawl.StatusAdmitted, "401", "an operator must")
 	if r.alarms() != 1 {
 		t.Errorf("want one alarm in:\n%s", r.log.String())
@@ -246,5 +247,5 @@ func TestWrongClientSecret(t *testing.T) {
 		t.Errorf("want one alarm, without the provider's text:\n%s", r.log.String())
 	}
 	write(t, r.provider.file.OAuth.ClientSecretFile, "the-secret")
-	r.want(r.after(time.Minute), pawl.StatusSucceeded)
+	r.want(r.recoverIn(time.Minute), pawl.StatusSucceeded)
 }

@@ -150,7 +150,7 @@ func readSecret(path string) (string, error) {
 func fakeSecret(string) (string, error) { return "SECRET", nil }
 
 func toPublicHandler(inner core.Handler) (h pawl.Handler) {
-	core.SealInto(&h, inner)
+	core.WrapInto(&h, inner)
 	return h
 }
 

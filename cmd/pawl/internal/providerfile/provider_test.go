@@ -41,8 +41,8 @@ request:
 lookup: {path: /found, record_at: data, absent: [404]}
 record: {result: id, status: s, succeeded: [paid], failed: [declined], operation_id: op, details: {v: v}}
 `
-	body = `json: {v: "{{details.v}}"}`
-	paid = `{"id":"cr_1","s":"paid","op":"` + id + `","v":"x"}`
+	body     = `json: {v: "{{details.v}}"}`
+	paidJSON = `{"id":"cr_1","s":"paid","op":"` + id + `","v":"x"}`
 )
 
 func write(t *testing.T, path, text string) string {
@@ -91,7 +91,7 @@ func TestDroppedConnectionIsNotRetried(t *testing.T) {
 			if must.Value(io.ReadAll(r.Body)); calls.Add(1) == 2 {
 				panic(http.ErrAbortHandler)
 			}
-			respond(201, paid)(w, r)
+			respond(201, paidJSON)(w, r)
 		})
 		must.Value(p.perform(t.Context(), callWith("x")))
 		if out, err := p.perform(t.Context(), callWith("x")); err == nil || calls.Load() != 2 {
@@ -102,7 +102,7 @@ func TestDroppedConnectionIsNotRetried(t *testing.T) {
 
 func TestTLSVerifiesCertificateAndUsesHTTP1(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		respond(201, strings.Replace(paid, "cr_1", r.Proto, 1))(w, r)
+		respond(201, strings.Replace(paidJSON, "cr_1", r.Proto, 1))(w, r)
 	}))
 	server.EnableHTTP2, server.Config.ErrorLog = true, slog.NewLogLogger(slog.DiscardHandler, 0)
 	server.StartTLS()
@@ -135,7 +135,7 @@ func TestOnlyListedStatusesDetermineOutcome(t *testing.T) {
 	p := loadWithServer(t, writeEdited(t), func(w http.ResponseWriter, r *http.Request) {
 		calls.Add(1)
 		w.Header().Set("Location", "/elsewhere")
-		respond(int(status.Load()), paid)(w, r)
+		respond(int(status.Load()), paidJSON)(w, r)
 	})
 	for s := int32(200); s < 600; s++ {
 		status.Store(s)
@@ -150,7 +150,7 @@ func TestOnlyListedStatusesDetermineOutcome(t *testing.T) {
 func TestSecretsAreRereadAndNeverShown(t *testing.T) {
 	path := writeEdited(t)
 	p := loadWithServer(t, path, func(w http.ResponseWriter, r *http.Request) {
-		respond(201, strings.Replace(paid, "cr_1", r.Header.Get("Authorization"), 1))(w, r)
+		respond(201, strings.Replace(paidJSON, "cr_1", r.Header.Get("Authorization"), 1))(w, r)
 	})
 	for text, want := range map[string]string{
 		"sk_1\n": "Bearer sk_1", "\ufeffsk_2\r\n": "Bearer sk_2", "": "", "sk_3\nsk_4": "",

@@ -56,13 +56,13 @@ func TestEverySourceReadsARecordAlike(t *testing.T) { // [G8]
 				s.execute("k", refundDetails("pi_1"))
 				switch source {
 				case "lookup":
-					s.after(time.Minute)
+					s.recoverIn(time.Minute)
 				case "webhook":
 					s.sendWebhook(config.Webhook{}, s.refunds["pi_1"][0])
 				case "explicit webhook":
 					s.sendWebhook(explicitWebhook(), s.refunds["pi_1"][0])
 				}
-				s.want(s.after(0), want)
+				s.want(s.recoverIn(0), want)
 			})
 		}
 	}
@@ -101,7 +101,7 @@ func TestWebhookNeverReadsANumberAsADecimalString(t *testing.T) {
 				"id": "re_1", "status": "succeeded", "amount": amount, "currency": "usd", "payment_intent": "pi_123",
 				"metadata": object{"operation": s.execute("k", "").ID},
 			})
-			s.want(s.after(0), want)
+			s.want(s.recoverIn(0), want)
 		}
 	}
 }
@@ -122,12 +122,12 @@ func TestFailureAfterARetryCountsOnlyForTheKnownRecord(t *testing.T) { // [M3]
 		s.failFirstCall(hangUp)
 		s.onCreate = func(r *stripeRefund) { r.Status = c.recorded }
 		s.execute("k", refundDetails("pi_1"))
-		s.after(time.Minute)
+		s.recoverIn(time.Minute)
 		failure := *s.refunds["pi_1"][0]
 		failure.Status = "failed"
 		failure.ID = c.failedID
 		s.sendWebhook(explicitWebhook(), failure)
-		if op := s.after(0); op.Status != c.want || op.DuplicateSuspected != c.alert {
+		if op := s.recoverIn(0); op.Status != c.want || op.DuplicateSuspected != c.alert {
 			t.Errorf("%+v: the status is %s, and the alert %t", c, op.Status, op.DuplicateSuspected)
 		}
 	}
@@ -147,25 +147,25 @@ func TestFailureAfterARetryWaitsForAnotherPendingRecord(t *testing.T) { // [M3]
 		s.refunds["pi_1"] = append(s.refunds["pi_1"], other)
 	}
 	s.execute("k", refundDetails("pi_1"))
-	s.end()
+	s.recoverAll()
 	s.sendWebhook(config.Webhook{}, s.refunds["pi_1"][0])
-	s.want(s.after(0), pawl.StatusUnknown, "pending")
+	s.want(s.recoverIn(0), pawl.StatusUnknown, "pending")
 }
 
 func TestOnlyTryLaterPausesTheKind(t *testing.T) { // [G6]
 	for status, wantCalls := range map[int]int{429: 1, 503: 20} {
 		s := newStripeMock(t)
-		s.failFirstCall(with(stripeError(status), "Retry-After", "100"))
+		s.failFirstCall(withHeaders(stripeError(status), "Retry-After", "100"))
 		for n := range 20 {
 			s.execute(fmt.Sprint(n), refundDetails(fmt.Sprint("pi_", n)))
 		}
-		if s.after(99 * time.Second); s.calls != wantCalls {
+		if s.recoverIn(99 * time.Second); s.calls != wantCalls {
 			t.Fatalf("after a %d, there were %d calls, want %d", status, s.calls, wantCalls)
 		}
-		if s.after(20 * time.Second); s.calls > wantCalls+3 {
+		if s.recoverIn(20 * time.Second); s.calls > wantCalls+3 {
 			t.Errorf("after a %d, %d calls resumed at once", status, s.calls-wantCalls)
 		}
-		if s.end(); len(s.refunds) != 20 || s.calls != 21 {
+		if s.recoverAll(); len(s.refunds) != 20 || s.calls != 21 {
 			t.Errorf("after a %d, %d calls made %d refunds", status, s.calls, len(s.refunds))
 		}
 	}
@@ -173,10 +173,10 @@ func TestOnlyTryLaterPausesTheKind(t *testing.T) { // [G6]
 
 func TestPausedOperationHoldsNoPermit(t *testing.T) { // [G6]
 	s := newStripeMock(t, "for: 1d", "for: 10m")
-	s.failFirstCall(with(stripeError(429), "Retry-After", "3600"))
+	s.failFirstCall(withHeaders(stripeError(429), "Retry-After", "3600"))
 	s.execute("first", "")
 	s.want(s.execute("second", ""), pawl.StatusAdmitted, "paused")
-	s.want(s.end(), pawl.StatusFailed, "never started")
+	s.want(s.recoverAll(), pawl.StatusFailed, "never started")
 }
 
 func TestWebhookThatCanNeverMatchIsReported(t *testing.T) {

@@ -12,13 +12,13 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-func paidWith(old, now string) string { return strings.Replace(paid, old, now, 1) }
+func paidWith(old, now string) string { return strings.Replace(paidJSON, old, now, 1) }
 
 func TestRecordDeterminesOutcome(t *testing.T) {
 	for text, want := range map[string]rules.OutcomeType{
-		" " + paid: rules.OutcomeSucceeded, paidWith("paid", "declined"): rules.OutcomeFailed,
-		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paid[:20]: 0,
-		paid + strings.Repeat(" ", maxBody): 0,
+		" " + paidJSON: rules.OutcomeSucceeded, paidWith("paid", "declined"): rules.OutcomeFailed,
+		paidWith("paid", "pending"): 0, paidWith(`"cr_1"`, "null"): 0, "": 0, "null": 0, "<html>": 0, paidJSON[:20]: 0,
+		paidJSON + strings.Repeat(" ", maxBody): 0,
 	} {
 		p := loadWithServer(t, writeEdited(t), respond(201, text))
 		if out, err := p.perform(t.Context(), callWith("x")); out.Type != want {
@@ -77,17 +77,17 @@ func TestLookupClassifiesRecords(t *testing.T) {
 		status     int
 		data, want string
 	}{
-		{200, paid, "succeeded"},
-		{200, list(other, paid), "succeeded"},
-		{200, list(declined, paid, declined), "succeeded"},
+		{200, paidJSON, "succeeded"},
+		{200, list(other, paidJSON), "succeeded"},
+		{200, list(declined, paidJSON, declined), "succeeded"},
 		{200, list(paidWith(id, "Operation "+id)), "succeeded"},
 		{200, list(paidWith(id, "Operation "+id+`\r\n`)), "succeeded"},
 		{200, declined, "failed"},
 		{200, paidWith(`"x"`, `"y"`), "conflict"},
-		{200, list(paid, paidWith("cr_1", "cr_2")), "conflict"},
+		{200, list(paidJSON, paidWith("cr_1", "cr_2")), "conflict"},
 		{200, list(), "absent"},
 		{200, list(other), "absent"},
-		{200, list(paid, paidWith(id, id+" is quoted by another")), "succeeded"},
+		{200, list(paidJSON, paidWith(id, id+" is quoted by another")), "succeeded"},
 		{200, list(other, paidWith(id, id+", edited later")), "unknown"},
 		{200, list(paidWith(`"op"`, `"reference"`)), "unknown"},
 		{404, "null", "absent"},
@@ -96,7 +96,7 @@ func TestLookupClassifiesRecords(t *testing.T) {
 		{200, "null", "unknown"},
 		{200, paidWith(`"v"`, `"w"`), "unknown"},
 		{401, list(), "unknown"},
-		{500, paid, "unknown"},
+		{500, paidJSON, "unknown"},
 	} {
 		theirs, out, err := loadWithServer(t, writeEdited(t), respond(c.status, `{"data": `+c.data+`}`)).
 			find(t.Context(), callWith("x"))
@@ -115,18 +115,18 @@ func TestLookupClassifiesRecords(t *testing.T) {
 func TestNonstandardResponsesAreParsed(t *testing.T) {
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	must.Value(io.WriteString(packer, paid))
+	must.Value(io.WriteString(packer, paidJSON))
 	_ = packer.Close()
 	for name, c := range map[string]struct {
 		h      http.HandlerFunc
 		result string
 	}{
-		"a byte order mark": {respond(201, "\ufeff"+paid+"\r\n"), "cr_1"},
-		"another type":      {with(respond(201, paid), "Content-Type", "text/html;"), "cr_1"},
-		"compressed":        {with(respond(201, packed.String()), "Content-Encoding", "gzip"), "cr_1"},
-		"Latin-1":           {with(respond(201, paidWith("cr_1", "cr\xe9")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
-		"a wrong charset":   {with(respond(201, paidWith("cr_1", "cré")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
-		"a form":            {with(respond(201, "id=cr%5F1&s=paid\n"), "Content-Type", "application/x-www-form-urlencoded"), "cr_1"},
+		"a byte order mark": {respond(201, "\ufeff"+paidJSON+"\r\n"), "cr_1"},
+		"another type":      {withHeaders(respond(201, paidJSON), "Content-Type", "text/html;"), "cr_1"},
+		"compressed":        {withHeaders(respond(201, packed.String()), "Content-Encoding", "gzip"), "cr_1"},
+		"Latin-1":           {withHeaders(respond(201, paidWith("cr_1", "cr\xe9")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
+		"a wrong charset":   {withHeaders(respond(201, paidWith("cr_1", "cré")), "Content-Type", "application/json; charset=ISO-8859-1"), "cré"},
+		"a form":            {withHeaders(respond(201, "id=cr%5F1&s=paid\n"), "Content-Type", "application/x-www-form-urlencoded"), "cr_1"},
 		"a large number":    {respond(201, paidWith(`"cr_1"`, "12345678901234567890")), "12345678901234567890"},
 	} {
 		if out, err := loadWithServer(t, writeEdited(t), c.h).perform(t.Context(),

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	resendFile = ready + "resend-email.yaml"
-	gitHubFile = ready + "github-issue.yaml"
+	resendFile = providersDir + "resend-email.yaml"
+	gitHubFile = providersDir + "github-issue.yaml"
 )
 
 func gitHubError(status int, code string) http.HandlerFunc {
@@ -36,10 +36,11 @@ func TestOnlyGitHubsOwnErrorsCount(t *testing.T) { // [G6]
 		"422, bad request": {gitHubError(422, "invalid"), hangUp, pawl.StatusFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			provider := play(c.first, c.next)
-			r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
+			provider := newScript(c.first, c.next)
+			r := newRig(t, copyEdited(t, gitHubFile), provider.ServeHTTP)
 			r.execute("k", "")
-			r.want(r.after(2*time.Minute), c.want) // one pass: a second call after the gateway's 404 would be unknown
+			// one pass: a second call after the gateway's 404 would be unknown
+			r.want(r.recoverIn(2*time.Minute), c.want)
 		})
 	}
 }
@@ -47,15 +48,15 @@ func TestOnlyGitHubsOwnErrorsCount(t *testing.T) { // [G6]
 // The first call might have sent the email, regardless of the responses to later calls [G6].
 func TestTryLaterKeepsEarlierUnknownOutcome(t *testing.T) {
 	limited, invalid := respond(429, `{"name": "rate_limit_exceeded"}`), respond(422, `{"name": "validation_error"}`)
-	r := newRig(t, copied(t, resendFile), play(hangUp, limited, invalid).ServeHTTP)
+	r := newRig(t, copyEdited(t, resendFile), newScript(hangUp, limited, invalid).ServeHTTP)
 	r.execute("k", "")
-	r.want(r.after(time.Minute), pawl.StatusUnknown, "429", "an earlier call may have arrived")
-	r.want(r.end(), pawl.StatusNeedsReconciliation, "another call can have succeeded")
+	r.want(r.recoverIn(time.Minute), pawl.StatusUnknown, "429", "an earlier call may have arrived")
+	r.want(r.recoverAll(), pawl.StatusNeedsReconciliation, "another call can have succeeded")
 
-	r = newRig(t, copied(t, resendFile), play(hangUp, limited).ServeHTTP)
+	r = newRig(t, copyEdited(t, resendFile), newScript(hangUp, limited).ServeHTTP)
 	r.execute("k", "")
-	r.end()
-	r.want(r.after(24*time.Hour), pawl.StatusNeedsReconciliation, "a call may have reached the provider")
+	r.recoverAll()
+	r.want(r.recoverIn(24*time.Hour), pawl.StatusNeedsReconciliation, "a call may have reached the provider")
 }
 
 func TestTryLaterWaits(t *testing.T) { // [G6]
@@ -73,24 +74,24 @@ func TestTryLaterWaits(t *testing.T) { // [G6]
 		"limit not used":   {[]string{"X-RateLimit-Remaining", "9", "X-RateLimit-Reset", fmt.Sprint(now.Unix() + 1800), "Date", date(0)}, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			provider := play(with(gitHubError(403, ""), c.headers...), respond(201, `{"html_url": "R"}`))
-			r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
+			provider := newScript(withHeaders(gitHubError(403, ""), c.headers...), respond(201, `{"html_url": "R"}`))
+			r := newRig(t, copyEdited(t, gitHubFile), provider.ServeHTTP)
 			r.execute("k", "")
-			r.want(r.after(c.pause-time.Second), pawl.StatusAdmitted, "403")
-			r.want(r.after(c.pause/10+2*time.Second), pawl.StatusSucceeded)
+			r.want(r.recoverIn(c.pause-time.Second), pawl.StatusAdmitted, "403")
+			r.want(r.recoverIn(c.pause/10+2*time.Second), pawl.StatusSucceeded)
 		})
 	}
 }
 
 func TestRetryAfterAppliesToUnknownOutcomesAndLookups(t *testing.T) {
-	provider := play(with(respond(503, ""), "Retry-After", "600"))
-	r := newRig(t, copied(t, gitHubFile), provider.ServeHTTP)
+	provider := newScript(withHeaders(respond(503, ""), "Retry-After", "600"))
+	r := newRig(t, copyEdited(t, gitHubFile), provider.ServeHTTP)
 	r.execute("k", "")
 	for want := int32(1); want <= 2; want++ {
-		if r.after(9 * time.Minute); provider.requests.Load() != want {
+		if r.recoverIn(9 * time.Minute); provider.requests.Load() != want {
 			t.Fatalf("the provider has %d requests, want %d", provider.requests.Load(), want)
 		}
-		r.after(3 * time.Minute)
+		r.recoverIn(3 * time.Minute)
 	}
 }
 
@@ -103,8 +104,8 @@ func TestRateLimitWithoutADelayPausesTheKindAndBacksOff(t *testing.T) { // [G6]
 		"github-issue":  {gitHubError(403, ""), time.Minute, "X-GitHub-Api-Version"},
 		"stripe-refund": {stripeError(429), 2 * time.Second, "Stripe-Version"},
 	} {
-		provider := play(c.limited)
-		r := newRig(t, copied(t, ready+name+".yaml"), func(w http.ResponseWriter, request *http.Request) {
+		provider := newScript(c.limited)
+		r := newRig(t, copyEdited(t, providersDir+name+".yaml"), func(w http.ResponseWriter, request *http.Request) {
 			if request.Header.Get(c.header) == "" {
 				t.Errorf("%s doesn't send %s", name, c.header)
 			}
@@ -114,7 +115,7 @@ func TestRateLimitWithoutADelayPausesTheKindAndBacksOff(t *testing.T) { // [G6]
 			r.execute(fmt.Sprint(n), "")
 		}
 		for range 30 {
-			r.after(c.pause)
+			r.recoverIn(c.pause)
 		}
 		// The calls can start after 0, 1, 3, 7, and 15 pauses, but jitter delays them.
 		if n := provider.requests.Load(); n < 3 || n > 5 {
@@ -124,8 +125,8 @@ func TestRateLimitWithoutADelayPausesTheKindAndBacksOff(t *testing.T) { // [G6]
 }
 
 func TestForbiddenActionDoesNotPauseItsKind(t *testing.T) { // [G6]
-	provider := play(respond(403, `{"statusCode": 403, "name": "validation_error", "message": "not verified"}`))
-	r := newRig(t, copied(t, ready+"resend-email.yaml", "pause: 2s", "pause: 1h"), provider.ServeHTTP)
+	provider := newScript(respond(403, `{"statusCode": 403, "name": "validation_error", "message": "not verified"}`))
+	r := newRig(t, copyEdited(t, providersDir+"resend-email.yaml", "pause: 2s", "pause: 1h"), provider.ServeHTTP)
 	r.execute("first", "")
 	r.execute("second", "")
 	if n := provider.requests.Load(); n != 2 {
@@ -134,11 +135,11 @@ func TestForbiddenActionDoesNotPauseItsKind(t *testing.T) { // [G6]
 }
 
 func TestTryLaterEnds(t *testing.T) { // [G6]
-	provider := play(with(gitHubError(429, "slow_down"), "Retry-After", "3600"))
-	r := newRig(t, copied(t, gitHubFile, "for: 1d", "for: 90m"), provider.ServeHTTP)
+	provider := newScript(withHeaders(gitHubError(429, "slow_down"), "Retry-After", "3600"))
+	r := newRig(t, copyEdited(t, gitHubFile, "for: 1d", "for: 90m"), provider.ServeHTTP)
 	r.execute("k", "")
-	r.want(r.after(70*time.Minute), pawl.StatusAdmitted)
-	r.want(r.after(20*time.Minute), pawl.StatusFailed, "never started", "429 (code slow_down)")
+	r.want(r.recoverIn(70*time.Minute), pawl.StatusAdmitted)
+	r.want(r.recoverIn(20*time.Minute), pawl.StatusFailed, "never started", "429 (code slow_down)")
 	if n := provider.requests.Load(); n != 2 {
 		t.Errorf("the provider has %d calls", n)
 	}
@@ -154,7 +155,7 @@ func TestCallWindow(t *testing.T) { // [E5]
 		{resendFile, "0.5d", 12 * time.Hour},
 		{resendFile, "3d", 24*time.Hour - 72*time.Second}, // after that, Resend could have forgotten the key
 	} {
-		h := must.Value(Load(copied(t, c.path, "for: 1d", "for: "+c.written), ignore)).handler("k")
+		h := must.Value(Load(copyEdited(t, c.path, "for: 1d", "for: "+c.written), ignore)).handler("k")
 		if got := h.TimingsOn(timings.Timings{}.Filled()).CallWindow; got != c.want {
 			t.Errorf("%s with %s: got %v, want %v", c.path, c.written, got, c.want)
 		}
@@ -163,7 +164,7 @@ func TestCallWindow(t *testing.T) { // [E5]
 
 // An expired token is logged for the operator immediately, and doesn't consume the approval [G6].
 func TestExpiredToken(t *testing.T) {
-	r := newRig(t, copied(t, gitHubFile), func(w http.ResponseWriter, r *http.Request) {
+	r := newRig(t, copyEdited(t, gitHubFile), func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer renewed" {
 			gitHubError(401, "")(w, r)
 			return
@@ -174,9 +175,9 @@ func TestExpiredToken(t *testing.T) {
 	if r.alarms() != 1 {
 		t.Errorf("want one alarm in:\n%s", r.log.String())
 	}
-	r.want(r.after(23*time.Hour), pawl.StatusAdmitted)
+	r.want(r.recoverIn(23*time.Hour), pawl.StatusAdmitted)
 	write(t, r.provider.file.SecretFiles["token"], "renewed")
-	r.want(r.after(2*time.Minute), pawl.StatusSucceeded)
+	r.want(r.recoverIn(2*time.Minute), pawl.StatusSucceeded)
 }
 
 // A 401 is logged however the file classifies it, and for lookups too.
@@ -184,7 +185,7 @@ func TestEach401IsLogged(t *testing.T) {
 	for refused, want := range map[string]int{"[422]": 2, "[401]": 1} {
 		r := newRig(t, writeEdited(t, "[422]", refused), respond(401, ""))
 		r.execute("k", "")
-		if r.after(time.Minute); r.alarms() != want {
+		if r.recoverIn(time.Minute); r.alarms() != want {
 			t.Errorf("with refused: %s, want %d alarms in:\n%s", refused, want, r.log.String())
 		}
 	}
@@ -233,7 +234,7 @@ func TestErrorCodesDetermineOutcome(t *testing.T) {
 
 // accepting is a provider that responds with 202 and its ID, and tells the outcome only by a webhook.
 func accepting(t *testing.T) (*rig, *script) {
-	provider := play(respond(202, `{"id": "job_1"}`))
+	provider := newScript(respond(202, `{"id": "job_1"}`))
 	path := writeEdited(t,
 		"lookup:", "#lookup:",
 		"succeeded: [201]", "pending: [202]",
@@ -251,15 +252,15 @@ func TestPendingUntilWebhook(t *testing.T) {
 	} {
 		r, provider := accepting(t)
 		op := r.execute("k", "")
-		r.want(r.end(), pawl.StatusUnknown, "pending; the provider's ID is job_1")
-		r.want(r.after(waits), status, "the provider's ID is job_1")
+		r.want(r.recoverAll(), pawl.StatusUnknown, "pending; the provider's ID is job_1")
+		r.want(r.recoverIn(waits), status, "the provider's ID is job_1")
 		seen := pawl.Observation{
 			OperationID: op.ID, Intent: r.request.Intent, Outcome: pawl.Failed("declined"), Source: "webhook",
 		}
 		if err := r.gate.Observe(t.Context(), seen); err != nil {
 			t.Fatal(err)
 		}
-		r.want(r.after(0), pawl.StatusFailed, "declined; the provider's ID is job_1")
+		r.want(r.recoverIn(0), pawl.StatusFailed, "declined; the provider's ID is job_1")
 		if n := provider.requests.Load(); n != 1 {
 			t.Errorf("the provider has %d calls", n)
 		}
@@ -288,8 +289,8 @@ func TestLookupByID(t *testing.T) {
 		{200, "[]", "error"},
 		{404, "{}", "error"},
 	} {
-		p := loadWithServer(t, copied(t, payPalFile),
-			play(respond(200, "access_token=t"), respond(c.status, c.body)).ServeHTTP)
+		p := loadWithServer(t, copyEdited(t, payPalFile),
+			newScript(respond(200, "access_token=t"), respond(c.status, c.body)).ServeHTTP)
 		call := callWith(nil)
 		call.Operation = driver.Operation{Intent: p.exampleIntent(), Reason: rules.WithProviderID("", "R1")}
 		theirs, out, err := p.find(t.Context(), call)
@@ -334,16 +335,16 @@ func TestStripeCurrency(t *testing.T) {
 		text     string
 		requests int32
 	}{
-		"the same":    {play(payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 2},
-		"another":     {play(payment(`"jpy"`), refund), pawl.StatusFailed, "another currency", 1},
-		"null":        {play(payment(`null`), refund), pawl.StatusFailed, "another currency", 1},
-		"no payment":  {play(respond(404, `{"error": {"type": "invalid_request_error", "code": "resource_missing"}}`), refund), pawl.StatusFailed, "resource_missing", 1},
-		"unavailable": {play(hangUp, respond(500, ""), respond(200, "{}"), payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 5},
+		"the same":    {newScript(payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 2},
+		"another":     {newScript(payment(`"jpy"`), refund), pawl.StatusFailed, "another currency", 1},
+		"null":        {newScript(payment(`null`), refund), pawl.StatusFailed, "another currency", 1},
+		"no payment":  {newScript(respond(404, `{"error": {"type": "invalid_request_error", "code": "resource_missing"}}`), refund), pawl.StatusFailed, "resource_missing", 1},
+		"unavailable": {newScript(hangUp, respond(500, ""), respond(200, "{}"), payment(`"usd"`), refund), pawl.StatusSucceeded, "re_1", 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, copied(t, ready+"stripe-refund-currency.yaml"), c.provider.ServeHTTP)
+			r := newRig(t, copyEdited(t, providersDir+"stripe-refund-currency.yaml"), c.provider.ServeHTTP)
 			r.execute("k", "")
-			r.want(r.end(), c.status, c.text)
+			r.want(r.recoverAll(), c.status, c.text)
 			if n := c.provider.requests.Load(); n != c.requests {
 				t.Errorf("Stripe has %d requests, want %d", n, c.requests)
 			}

@@ -46,8 +46,8 @@ func (l *lockedText) String() string {
 	return l.text.String()
 }
 
-// copied writes a file with pairs of replacements into a new folder, along with each secret that it names.
-func copied(t *testing.T, path string, pairs ...string) string {
+// copyEdited writes a file with pairs of replacements into a new folder, along with each secret that it names.
+func copyEdited(t *testing.T, path string, pairs ...string) string {
 	text := string(must.Value(os.ReadFile(path)))
 	for i := 0; i < len(pairs); i += 2 {
 		if !strings.Contains(text, pairs[i]) {
@@ -97,11 +97,11 @@ func (r *rig) execute(key, details string) pawl.Operation {
 	return op
 }
 
-// after lets time pass, and returns the latest operation after one pass of recovery.
-func (r *rig) after(d time.Duration) pawl.Operation {
+// recoverIn lets time pass, and returns the latest operation after one pass of recovery.
+func (r *rig) recoverIn(d time.Duration) pawl.Operation {
 	r.Helper()
 	r.passed.Add(int64(d))
-	if err := core.Unseal(r.gate).Recover(r.Context()); err != nil {
+	if err := core.Unwrap(r.gate).Recover(r.Context()); err != nil {
 		r.Fatal(err)
 	}
 	op, err := r.gate.Status(r.Context(), r.request)
@@ -111,11 +111,11 @@ func (r *rig) after(d time.Duration) pawl.Operation {
 	return op
 }
 
-// end returns the latest operation after recovery has had a few chances within an hour.
-func (r *rig) end() (op pawl.Operation) {
+// recoverAll returns the latest operation after recovery has had a few chances within an hour.
+func (r *rig) recoverAll() (op pawl.Operation) {
 	r.Helper()
 	for range 8 {
-		op = r.after(5 * time.Minute)
+		op = r.recoverIn(5 * time.Minute)
 	}
 	return op
 }
@@ -149,7 +149,7 @@ type script struct {
 	requests atomic.Int32
 }
 
-func play(handlers ...http.HandlerFunc) *script { return &script{handlers: handlers} }
+func newScript(handlers ...http.HandlerFunc) *script { return &script{handlers: handlers} }
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.handlers[min(int(s.requests.Add(1)), len(s.handlers))-1](w, r)
@@ -157,8 +157,8 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// with adds pairs of headers to a response.
-func with(h http.HandlerFunc, pairs ...string) http.HandlerFunc {
+// withHeaders adds pairs of headers to a response.
+func withHeaders(h http.HandlerFunc, pairs ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		for i := 0; i < len(pairs); i += 2 {
 			w.Header().Set(pairs[i], pairs[i+1])

@@ -67,7 +67,7 @@ func (d *stripeDay) disrupt(w http.ResponseWriter, r *http.Request, stripe http.
 	case 4:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case 5:
-		with(stripeError(429), "Retry-After", "300")(w, r)
+		withHeaders(stripeError(429), "Retry-After", "300")(w, r)
 	case 6: // the call arrives after Pawl has retried it
 		d.schedule(10, func() { stripe(httptest.NewRecorder(), r) })
 		w.WriteHeader(http.StatusGatewayTimeout)
@@ -122,7 +122,7 @@ func (c fileClient) refund(payment string) (status string, alert bool) {
 	return string(op.Status), op.DuplicateSuspected
 }
 
-func (c fileClient) recoverAfter(d time.Duration) { c.after(d) }
+func (c fileClient) recoverAfter(d time.Duration) { c.recoverIn(d) }
 
 func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
 	t.Run("provider file", func(t *testing.T) {

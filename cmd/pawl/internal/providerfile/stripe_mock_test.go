@@ -49,7 +49,7 @@ type stripeMock struct {
 
 func newStripeMock(t *testing.T, replacements ...string) *stripeMock {
 	s := &stripeMock{refunds: map[string][]*stripeRefund{}, responses: map[string]http.HandlerFunc{}}
-	s.rig = newRig(t, copied(t, shippedFiles+"stripe-refund-currency.yaml", replacements...), s.serve)
+	s.rig = newRig(t, copyEdited(t, shippedFiles+"stripe-refund-currency.yaml", replacements...), s.serve)
 	return s
 }
 

@@ -117,12 +117,12 @@ func TestTwilioMessagesReachExpectedOutcomes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := &twilio{limited: c.limited, loses: c.loses}
-			r := newRig(t, copied(t, twilioFile, c.pairs...), m.ServeHTTP)
+			r := newRig(t, copyEdited(t, twilioFile, c.pairs...), m.ServeHTTP)
 			r.want(r.execute("k", c.details), c.first, c.shows)
-			r.after(time.Minute)
+			r.recoverIn(time.Minute)
 			m.finish(cmp.Or(c.later, "delivered"))
 			r.restart()
-			r.want(r.end(), c.last, c.ends)
+			r.want(r.recoverAll(), c.last, c.ends)
 			if n := m.finish(""); n != c.messages {
 				t.Errorf("Twilio has %d messages, want %d", n, c.messages)
 			}

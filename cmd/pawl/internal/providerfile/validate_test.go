@@ -133,7 +133,7 @@ func warningsOf(path string) (texts []string) {
 }
 
 func TestRiskySettingsCauseWarnings(t *testing.T) {
-	for _, path := range append(must.Value(filepath.Glob(ready+"*.yaml")), payPalFile, twilioFile) {
+	for _, path := range append(must.Value(filepath.Glob(providersDir+"*.yaml")), payPalFile, twilioFile) {
 		if got := warningsOf(path); got != nil {
 			t.Errorf("%s: %q", path, got)
 		}
@@ -147,12 +147,12 @@ func TestRiskySettingsCauseWarnings(t *testing.T) {
 		{resendFile, "path: /emails>path: /hooks/XQZKaBcD" + made + "9wErTy1uIoP", "request.path seems"},
 		{payPalFile, "[401, 429]>[429]", "add 401"},
 	} {
-		got := strings.Join(warningsOf(copied(t, c[0], strings.Split(c[1], ">")...)), "\n")
+		got := strings.Join(warningsOf(copyEdited(t, c[0], strings.Split(c[1], ">")...)), "\n")
 		if !strings.Contains(got, c[2]) || strings.Contains(got, made) {
 			t.Errorf("with %s: got %q, want %q", c[1], got, c[2])
 		}
 	}
-	if got := warningsOf(copied(t, twilioFile, "ACCOUNT", "AC"+strings.Repeat("0123abcd", 4))); got != nil {
+	if got := warningsOf(copyEdited(t, twilioFile, "ACCOUNT", "AC"+strings.Repeat("0123abcd", 4))); got != nil {
 		t.Errorf("an account's ID isn't a secret: %q", got)
 	}
 	got := strings.Join(warningsOf(writeEdited(t, "[422]", "[401]", "[404]", "[403]")), "\n")

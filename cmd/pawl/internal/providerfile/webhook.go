@@ -128,7 +128,7 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 	if err != nil || o.OperationID == "" {
 		return o, err
 	}
-	p, out := r.provider, core.Unseal(o.Outcome)
+	p, out := r.provider, core.Unwrap(o.Outcome)
 	reader := recordReader{paths: p.file.Record.Details, allowMissing: true, keepNumbers: true}
 	if spec := p.file.Record; spec.ID != "" && spec.ID != spec.Result {
 		out.Record.ID = "" // so far, it is the webhook's result, which would never match a pending action's ID
@@ -147,7 +147,7 @@ func (r webhookReader) read(body []byte) (pawl.Observation, error) {
 	if r.inheritsDetails() {
 		out.Record.Intent = p.intentFunc(reader)
 	}
-	core.SealInto(&o.Outcome, out)
+	core.WrapInto(&o.Outcome, out)
 	return o, nil
 }
 

@@ -67,7 +67,7 @@ func TestFailedReloadKeepsAliases(t *testing.T) { // [Q3]
 			d := deployBob(t)
 			d.withServer(bobsTokens+twoApprovers+bobListed, func(p *process) {
 				approveTwice := func(id string) string {
-					post(p, appsToken, "/v1/approvals", askFor, id, "")
+					post(p, appsToken, "/v1/approvals", requestJSON, id, "")
 					approve(p, bobsToken, id)
 					return approve(p, laptopToken, id).Status
 				}
@@ -95,9 +95,9 @@ func TestKeptAliasesGrantNothing(t *testing.T) { // [Q3] [Q11]
 	const listed = bobListed + "    roles: [lead]\n"
 	d := deployBob(t)
 	d.withServer(bobsTokens+rules+listed, func(p *process) {
-		post(p, appsToken, "/v1/approvals", askFor, "pay", "")
+		post(p, appsToken, "/v1/approvals", requestJSON, "pay", "")
 		post(p, appsToken, "/v1/approvals",
-			strings.NewReplacer("pay", "mail", "alice", "bob").Replace(askFor), "mail", "")
+			strings.NewReplacer("pay", "mail", "alice", "bob").Replace(requestJSON), "mail", "")
 		if r := approve(p, laptopToken, "pay"); len(r.Approved) != 1 {
 			t.Fatalf("before the reload: %+v", r)
 		}

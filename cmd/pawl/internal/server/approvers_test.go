@@ -52,10 +52,10 @@ func reviewIn(w *httptest.ResponseRecorder) (r approvals.Review) {
 }
 
 const (
-	appsToken = "the-token-of-the-app"
-	app       = "  app: {token_file: app.token, rights: [execute, on_behalf]}\n"
-	askFor    = `{"id": %q, "caller": {"principal": "alice", "tenant": %q}, "intent": {"kind": "pay", "details": {}}}`
-	signedIn  = app + `approvals: [{kind: pay, people: 2, role: lead}]
+	appsToken   = "the-token-of-the-app"
+	app         = "  app: {token_file: app.token, rights: [execute, on_behalf]}\n"
+	requestJSON = `{"id": %q, "caller": {"principal": "alice", "tenant": %q}, "intent": {"kind": "pay", "details": {}}}`
+	oidcConfig  = app + `approvals: [{kind: pay, people: 2, role: lead}]
 identity_providers:
   login: {audience: pawl, keys: keys.json, user: email, tenant: org, scopes: groups, rights: {staff: [approve, execute], audit: [audit]}}
 `
@@ -79,8 +79,8 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 			"sub": sub, "email": email, "email_verified": verified, "org": "a", "groups": []string{"staff", "g-17"},
 		})
 	}
-	d.withServer(signedIn+"roles: {lead: [g-17]}", func(p *process) {
-		post(p, appsToken, "/v1/approvals", askFor, "t-1", "a")
+	d.withServer(oidcConfig+"roles: {lead: [g-17]}", func(p *process) {
+		post(p, appsToken, "/v1/approvals", requestJSON, "t-1", "a")
 		approve(p, lead("u-1", "bob@a", true), "t-1")
 		if r := approve(p, lead("u-1", "robert@a", true), "t-1"); r.Status != "waiting" || r.YourAnswer != "yes" {
 			t.Errorf("under a new address: %+v", r)
@@ -94,10 +94,10 @@ func TestSignIn_OneSubjectIsOnePerson(t *testing.T) { // [Q3]
 			t.Errorf("after two people: %+v", r)
 		}
 
-		post(p, appsToken, "/v1/approvals", askFor, "t-2", "a")
+		post(p, appsToken, "/v1/approvals", requestJSON, "t-2", "a")
 		seen := reviewIn(get(p.handler, "/v1/approvals/t-2", lead("u-1", "bob@a", true))).Seen
 		for _, after := range []string{
-			signedIn, strings.Replace(signedIn, "approve, ", "", 1) + "roles: {lead: [g-17]}", app,
+			oidcConfig, strings.Replace(oidcConfig, "approve, ", "", 1) + "roles: {lead: [g-17]}", app,
 		} {
 			must.Succeed(d, p.reload(t.Context(), d.load(after)))
 			if w := post(p, lead("u-1", "bob@a", true), "/v1/answers",
@@ -134,10 +134,10 @@ identity_providers:
 		post(p, user("u-1", "dave"), "/v1/approvals", ownRequest, "own")
 		wantApprovals(user("dave", ""), "own", 0)
 
-		post(p, user("u-1", "dave"), "/v1/approvals", askFor, "on-behalf", "")
+		post(p, user("u-1", "dave"), "/v1/approvals", requestJSON, "on-behalf", "")
 		wantApprovals(user("dave", ""), "on-behalf", 0)
 
-		post(p, appsToken, "/v1/approvals", askFor, "twice", "")
+		post(p, appsToken, "/v1/approvals", requestJSON, "twice", "")
 		wantApprovals(user("u-2", "alice"), "twice", 0)
 		wantApprovals(user("u-1", "dave"), "twice", 1)
 		wantApprovals(user("dave", ""), "twice", 1)
@@ -156,17 +156,17 @@ func TestSignIn_CentralTeam(t *testing.T) {
 	nina := d.identityProvider()(claims{
 		"sub": "u-1", "email": "nina@hq", "org": "hq", "groups": []string{"staff", "audit"},
 	})
-	d.withServer(strings.Replace(signedIn,
+	d.withServer(strings.Replace(oidcConfig,
 		"approvals: [", "approvals: [{kind: other, role: director}, ", 1), func(p *process) {
 		const key = `{"under": {"key": "k"}, "intent": {"kind": "mail", "details": {}}}`
 		first := post(p, nina, "/v1/tasks", key)
 		for _, tenant := range []string{"a", "b"} {
-			post(p, appsToken, "/v1/approvals", askFor, "t-"+tenant, tenant)
+			post(p, appsToken, "/v1/approvals", requestJSON, "t-"+tenant, tenant)
 		}
-		post(p, appsToken, "/v1/approvals", strings.Replace(askFor, "pay", "other", 1), "not hers", "a")
+		post(p, appsToken, "/v1/approvals", strings.Replace(requestJSON, "pay", "other", 1), "not hers", "a")
 		post(p, appsToken, "/v1/tasks", `{"caller": {"principal": "alice", "tenant": "a"}, %s`, key[1:])
 
-		must.Succeed(d, p.reload(t.Context(), d.load(signedIn+
+		must.Succeed(d, p.reload(t.Context(), d.load(oidcConfig+
 			"people: {nina: {other_names: [nina@hq], tenant: hq, roles: [lead], answers_for: [a]}}")))
 		if r := approve(p, nina, "t-a"); len(r.Approved) != 1 {
 			t.Errorf("in a tenant that she answers for: %+v", r)
@@ -196,7 +196,7 @@ func TestQuotaIsPerTenantOnlyForRestrictedCredentials(t *testing.T) { // [Q12]
 			var got []string
 			for i, tenant := range []string{"a", "a", "b"} {
 				got = append(got,
-					fmt.Sprint(post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", i), tenant).Code))
+					fmt.Sprint(post(p, appsToken, "/v1/approvals", requestJSON, fmt.Sprint("t-", i), tenant).Code))
 			}
 			if strings.Join(got, " ") != want {
 				t.Errorf("%sgot %s, want %s", credential, got, want)

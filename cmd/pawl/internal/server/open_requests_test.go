@@ -47,7 +47,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 				must.Succeed(d, p.assemble(t.Context(), store, func() error { do(p); return nil }))
 			}
 			start(bob+dana+c.rule, func(p *process) {
-				post(p, appsToken, "/v1/approvals", askFor, "t-1", "")
+				post(p, appsToken, "/v1/approvals", requestJSON, "t-1", "")
 				approve(p, tokenOf("bob"), "t-1")
 			})
 			id := rules.GrantOperationID(store.Identity(), "", "t-1")
@@ -68,7 +68,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 
 	d.withServer(app+bob+oneLead, func(p *process) {
 		for n := range maxRequestWarnings + 2 {
-			post(p, appsToken, "/v1/approvals", askFor, fmt.Sprint("t-", n), "")
+			post(p, appsToken, "/v1/approvals", requestJSON, fmt.Sprint("t-", n), "")
 		}
 		must.Succeed(d, p.reload(t.Context(), d.load(app+d.token("eve", "rights: [approve], principal: eve")+oneLead)))
 		all := strings.Join(p.warnings, "\n")

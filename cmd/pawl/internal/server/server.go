@@ -180,4 +180,4 @@ func (p *process) serveUntil(ctx context.Context, l net.Listener) error {
 }
 
 // desk returns the internal form of the approvals API.
-func (p *process) desk() *desk.Desk { return core.Unseal(p.approvals) }
+func (p *process) desk() *desk.Desk { return core.Unwrap(p.approvals) }

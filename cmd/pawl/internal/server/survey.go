@@ -35,7 +35,7 @@ type SurveyedRule struct {
 	SelfApproval bool               `json:"self_approval,omitempty"`
 	OnlyAsker    bool               `json:"only_asker,omitempty"`
 	CanBeMet     bool               `json:"can_be_met"` // in at least one tenant
-	Answerers    []EligibleApprover `json:"answerers"`
+	Approvers    []EligibleApprover `json:"answerers"`
 }
 
 // EligibleApprover describes a user, or a class of users, whose approval counts under a rule, and how they
@@ -62,7 +62,7 @@ type surveyor struct {
 }
 
 func (p *process) newSurveyor() surveyor {
-	internalAPI := core.Unseal(p.api)
+	internalAPI := core.Unwrap(p.api)
 	gates := internalAPI.Gates.WithDesk(p.approvals) // in pawl check, the API is built without approvals
 	s := surveyor{
 		desk:       p.desk(),
@@ -108,7 +108,7 @@ func (p *process) warnOfUnlistedApprovers() {
 		if r.OnlyAsker || r.SelfApproval && r.People == 1 { // the requester's own approval is enough anyway
 			continue
 		}
-		for _, a := range r.Answerers {
+		for _, a := range r.Approvers {
 			switch {
 			case p.desk().People().Lists(a.Person):
 			case a.Credential != "":
@@ -148,14 +148,14 @@ func (s surveyor) surveyRule(r desk.ResolvedRule) (_ SurveyedRule, maxApprovals 
 		Role:         r.Role,
 		SelfApproval: r.SelfApproval,
 		OnlyAsker:    r.OnlyAsker,
-		Answerers:    []EligibleApprover{},
+		Approvers:    []EligibleApprover{},
 	}
 	var paths []approvalPath
 	if !r.Free {
 		paths = s.findPaths(r)
 	}
 	for _, path := range paths {
-		surveyed.Answerers = append(surveyed.Answerers, path.EligibleApprover)
+		surveyed.Approvers = append(surveyed.Approvers, path.EligibleApprover)
 	}
 	for _, tenant := range append([]string{anotherTenant}, s.tenants...) {
 		if maxApprovals == r.People {

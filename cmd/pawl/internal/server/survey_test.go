@@ -65,7 +65,7 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 		d.withServer(c.lines, func(p *process) {
 			rule := p.latestSurvey.Load().Rules[0]
 			var answerers []string
-			for _, a := range rule.Answerers {
+			for _, a := range rule.Approvers {
 				text, err := json.Marshal(a)
 				must.Succeed(d, err)
 				answerers = append(answerers,
@@ -114,7 +114,7 @@ people: {nina: {tenant: hq, roles: [lead], answers_for: [a, b]}}`
 					id := reviewIn(post(p, appsToken, "/v1/approvals",
 						ask, fmt.Sprint(name, i), tenant, 5+100*i)).OperationID
 					counts := slices.Contains(approve(p, tokenOf(name), id).Approved, name)
-					listed := slices.ContainsFunc(rule.Answerers, func(a EligibleApprover) bool {
+					listed := slices.ContainsFunc(rule.Approvers, func(a EligibleApprover) bool {
 						return a.Person == name && slices.Contains(a.Tenants, tenant)
 					})
 					if counts != listed {
