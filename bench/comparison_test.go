@@ -132,17 +132,17 @@ type group struct {
 	results  [][]bench.Result // for each number of callers
 	note     func() string    // printed below the table; optional
 
-	perCaller time.Duration // makes the slices longer, if an operation of many callers could outlast one
+	perCaller time.Duration // lengthens each time slice, if an operation of many callers could outlast one
 }
 
 func callers() []int { return []int{1, 16, 64, 256} }
 
 // groups opens everything that is compared.
 func groups(tb testing.TB, server *pgtest.Server) []*group {
-	whole, again := &group{title: "PostgreSQL"}, &group{title: "PostgreSQL, retries of finished operations"}
+	firstRuns, again := &group{title: "PostgreSQL"}, &group{title: "PostgreSQL, retries of finished operations"}
 	for _, system := range systems() {
 		s := system.subject(tb, server)
-		whole.subjects = append(whole.subjects, s)
+		firstRuns.subjects = append(firstRuns.subjects, s)
 		if system.repeats {
 			again.subjects = append(again.subjects, repeats(s, s.Name))
 		}
@@ -152,10 +152,10 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 
 	file, err := sqlitestore.Open(tb.Context(), filepath.Join(onDisk(tb), "pawl.db"), nil)
 	sqlite := newGate(tb, file, err)
-	none, err := memstore.New(nil)
-	memory := newGate(tb, none, err)
+	inMemory, err := memstore.New(nil)
+	memory := newGate(tb, inMemory, err)
 	return []*group{
-		whole, sameTransaction(tb, server), again, ways(tb, server),
+		firstRuns, sameTransaction(tb, server), again, ways(tb, server),
 		{title: "SQLite", subjects: []*bench.Subject{twoStatementsOnSQLite(tb), sqlite.Keyed(), sqlite.Granted(), repeats(sqlite.Keyed(), "Pawl, a retry"), sqlite.Rejected()}},
 		{title: "Memory", subjects: []*bench.Subject{memory.Keyed(), memory.Granted(), repeats(memory.Keyed(), "Pawl, a retry"), memory.Rejected()}},
 	}
@@ -169,7 +169,7 @@ func sameTransaction(tb testing.TB, server *pgtest.Server) *group {
 	return g
 }
 
-func (g *group) measure(tb testing.TB, passes int, slice time.Duration) {
+func (g *group) measure(tb testing.TB, passes int, timeSlice time.Duration) {
 	tb.Helper()
 	for i, n := range callers() {
 		progress("%s, callers: %d", g.title, n)
@@ -177,7 +177,8 @@ func (g *group) measure(tb testing.TB, passes int, slice time.Duration) {
 			g.results = append(g.results, make([]bench.Result, len(g.subjects)))
 		}
 		for range passes {
-			must.Succeed(tb, bench.Pass(tb.Context(), g.subjects, g.results[i], n, slice+time.Duration(n)*g.perCaller))
+			must.Succeed(tb,
+				bench.Pass(tb.Context(), g.subjects, g.results[i], n, timeSlice+time.Duration(n)*g.perCaller))
 		}
 	}
 }
@@ -206,20 +207,20 @@ func BenchmarkTable(b *testing.B) {
 	}
 }
 
-// BenchmarkComparison measures everything in three rounds, so that a temporary slowdown affects all subjects.
+// BenchmarkComparison measures the databases in three rounds, so that a temporary slowdown affects all subjects.
 func BenchmarkComparison(b *testing.B) {
-	const rounds, passes, slice = 3, 3, 200 * time.Millisecond
+	const rounds, passes, timeSlice = 3, 3, 200 * time.Millisecond
 	server := start(b)
 	all := groups(b, server)
 	for round := range rounds {
 		progress("round %d of %d", round+1, rounds)
 		for _, g := range all[:len(all)-1] {
-			g.measure(b, passes, slice)
+			g.measure(b, passes, timeSlice)
 		}
 	}
-	report(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
+	writeReport(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
 	write(b, "stalled", stalled(b, server, 100_000)...)
 	// The memory store comes last, because garbage collection of its heap disturbs the others.
-	all[len(all)-1].measure(b, rounds*passes, slice/2)
+	all[len(all)-1].measure(b, rounds*passes, timeSlice/2)
 	writeTables(b, all)
 }

@@ -30,7 +30,7 @@ func write(tb testing.TB, name string, lines ...string) {
 		before, name, strings.Join(lines, "\n"), after), 0o644))
 }
 
-func report(tb testing.TB, server *pgtest.Server, all []*group) {
+func writeReport(tb testing.TB, server *pgtest.Server, all []*group) {
 	writeTables(tb, all)
 	write(tb, "costs", costs(tb, server)...)
 	write(tb, "machine", machine(tb, server))

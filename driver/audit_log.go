@@ -18,7 +18,7 @@ import (
 //   - [Store.Erase], unless it rejects the call or the operation is already erased.
 //   - [Approver.Release], if the kind required approval.
 //   - [Store.RaiseEpoch].
-//   - The call that changes the stored timings, if the store has one.
+//   - The calls that change the stored timings, such as [Retainer.RetainKeys], if the store has them.
 //
 // If the audit log's table is missing, these calls still succeed, and log a warning.
 //

@@ -127,7 +127,7 @@ func TestLatePermitRenewsLease(t *testing.T) {
 	}
 }
 
-// Only a retry of the same attempt gets the task again, and without a call permit [G3].
+// Only a retry of the same attempt gets the task again, and without a new call permit [G3].
 func TestOnlySameAttemptGetsTaskAgain(t *testing.T) {
 	s := newServer(t)
 	body, attempt := bodyFor("key", "k", intent("x")), uuid.NewString()

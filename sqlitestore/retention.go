@@ -79,7 +79,8 @@ func (t *txn) listRetentions() (all []retention, err error) {
 const sweepFactor = 32
 
 // findDueKeys returns operations that are past their kind's own retention period. The caller must delete the
-// first limit rows, because the sweep's cursor has moved past them. unfinished is true if more remain to scan.
+// first limit rows, because the sweep's cursor has moved past them. unfinished is true if a scan stopped only because
+// it had read as many rows as it may.
 func (t *txn) findDueKeys(limit int) (rows []dueRow, unfinished bool, err error) {
 	all, err := t.listRetentions()
 	if err != nil {

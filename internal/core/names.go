@@ -52,7 +52,7 @@ func (g *Gate) checkName(ctx context.Context, use driver.Use, caller driver.Call
 	}
 	return &driver.Error{
 		Class:  driver.ErrInvalid,
-		Reason: rules.ReasonName,
+		Reason: rules.ReasonLookalikeName,
 		Text:   fmt.Sprintf("the name %+q has %s, so this request started nothing: %s", use.Name, flaw, advice),
 	}
 }

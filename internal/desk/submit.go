@@ -100,7 +100,7 @@ func (d *Desk) checkRequest(req *driver.Request) error {
 	case flaw != "": // [N3]
 		text := fmt.Sprintf("the request's ID %+q has %s, and nothing was submitted; use a normalized ID, such as %+q",
 			req.Use.Name, flaw, cmp.Or(spelling.Normalize(req.Use.Name), "ticket-42"))
-		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonName, Text: text}
+		return &driver.Error{Class: driver.ErrInvalid, Reason: rules.ReasonLookalikeName, Text: text}
 	case req.Intent.Kind == "":
 		return driver.Errorf(driver.ErrInvalid, "the request must have an intent")
 	case !d.isWithinLimits(req):

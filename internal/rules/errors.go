@@ -12,26 +12,26 @@ import (
 // Values of driver.Error.Reason, which gives logs and metrics the exact cause of an error. Callers act on the error's
 // class instead [S2].
 const (
-	ReasonGrant         = "no_grant"
-	ReasonCaller        = "wrong_caller"
-	ReasonIntent        = "wrong_intent"
-	ReasonRealm         = "wrong_realm"
-	ReasonEpoch         = "invalidated"
-	ReasonFuture        = "issued_in_the_future"
-	ReasonLifetime      = "lifetime_too_long"
-	ReasonRevoked       = "revoked"
-	ReasonUsed          = "used"
-	ReasonSession       = "session_changed"
-	ReasonKind          = "unknown_kind"
-	ReasonPrecheck      = "precheck"
-	ReasonNotOwner      = "not_owner"
-	ReasonCallWindow    = "call_window_over"
-	ReasonNotIdempotent = "no_promise"
-	ReasonNotResolvable = "not_resolvable"
-	ReasonName          = "unclean_name"
-	ReasonUnapproved    = "unapproved"
-	ReasonClosed        = "closed"
-	ReasonCredentials   = "provider_credentials" // a provider rejected the credentials of a provider file
+	ReasonGrant          = "no_grant"
+	ReasonCaller         = "wrong_caller"
+	ReasonIntent         = "wrong_intent"
+	ReasonRealm          = "wrong_realm"
+	ReasonInvalidated    = "invalidated"
+	ReasonFuture         = "issued_in_the_future"
+	ReasonLifetime       = "lifetime_too_long"
+	ReasonRevoked        = "revoked"
+	ReasonUsed           = "used"
+	ReasonSessionChanged = "session_changed"
+	ReasonKind           = "unknown_kind"
+	ReasonPrecheck       = "precheck"
+	ReasonNotOwner       = "not_owner"
+	ReasonCallWindow     = "call_window_over"
+	ReasonNotIdempotent  = "no_promise"
+	ReasonNotResolvable  = "not_resolvable"
+	ReasonLookalikeName  = "unclean_name"
+	ReasonUnapproved     = "unapproved"
+	ReasonClosed         = "closed"               // the gate or its store was closed
+	ReasonCredentials    = "provider_credentials" // a provider rejected the credentials of a provider file
 
 	// These reasons guarantee that nothing was written, and that no write is in flight.
 	ReasonOverloaded  = "overloaded"  // the concurrency limiter rejected the request, or it timed out in a queue

@@ -80,7 +80,7 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 
 func newInvalidatedError(target Target, known driver.Known) error {
 	if target.Terms == driver.TermsStored {
-		return Refused(ReasonEpoch,
+		return Refused(ReasonInvalidated,
 			"grant %s was invalidated by an operator; issue the same approval again, or request it again",
 			Quoted(target.Use.Name))
 	}
@@ -90,7 +90,7 @@ func newInvalidatedError(target Target, known driver.Known) error {
 		advice = "it has also expired, and may have been used; " +
 			"check whether the action happened before you approve it again"
 	}
-	return Refused(ReasonEpoch, "the grant was issued at %s, and this store accepts none from before %s; %s",
+	return Refused(ReasonInvalidated, "the grant was issued at %s, and this store accepts none from before %s; %s",
 		target.Signed.IssuedAt.Format(time.RFC3339), known.Epoch.Since.Format(time.RFC3339), advice)
 }
 
@@ -124,7 +124,7 @@ func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation,
 	case !same.Intent && target.Intent.Kind != "":
 		return driver.Operation{}, WithTypes(op.Intent, target.Intent, KeyReused(target.Use)) // [B1]
 	case !same.Session: // [M5]
-		return driver.Operation{}, Refused(ReasonSession,
+		return driver.Operation{}, Refused(ReasonSessionChanged,
 			"the caller's session changed since operation %s was started; query its status instead", op.ID)
 	}
 	return op, nil // [A8] even if the grant has expired since

@@ -13,24 +13,24 @@ SELECT pg_advisory_xact_lock(hashtextextended(encode($1::bytea, 'hex'), 50064179
 --
 -- $1 quota ID  $2 request ID  $3 number of slots  $4 period  $5 how long a request can reuse its slot
 -- $6 the schema version that enables quotas
-WITH counting AS MATERIALIZED (
+WITH quota_window AS MATERIALIZED (
     SELECT statement_timestamp() AS now, statement_timestamp() - $4::interval AS since
       FROM pawl.meta AS m
      WHERE m.one AND m.version >= $6::integer AND @session AND @replicated -- [A1, A3, A11, A13]
 ), held AS MATERIALIZED (
     SELECT count(*) AS places,
-           max(p.taken_at) FILTER (WHERE p.request_id = $2::uuid AND p.taken_at > statement_timestamp() - $5::interval) AS own
+           max(p.taken_at) FILTER (WHERE p.request_id = $2::uuid AND p.taken_at > statement_timestamp() - $5::interval) AS own_slot_taken_at
       FROM pawl.places AS p
-     WHERE p.count_id = $1::bytea AND p.taken_at > (SELECT c.since FROM counting AS c)
+     WHERE p.count_id = $1::bytea AND p.taken_at > (SELECT c.since FROM quota_window AS c)
 ), freed AS (
-    DELETE FROM pawl.places WHERE count_id = $1::bytea AND taken_at <= (SELECT c.since FROM counting AS c)
+    DELETE FROM pawl.places WHERE count_id = $1::bytea AND taken_at <= (SELECT c.since FROM quota_window AS c)
 ), renewed AS (
     UPDATE pawl.places SET taken_at = greatest(taken_at, statement_timestamp())
-     WHERE count_id = $1::bytea AND taken_at = (SELECT h.own FROM held AS h) AND request_id = $2::uuid
+     WHERE count_id = $1::bytea AND taken_at = (SELECT h.own_slot_taken_at FROM held AS h) AND request_id = $2::uuid
     RETURNING true
 ), inserted AS (
     INSERT INTO pawl.places
-    SELECT $1::bytea, c.now, $2::uuid FROM counting AS c WHERE (SELECT h.own IS NULL AND h.places < $3::integer FROM held AS h)
+    SELECT $1::bytea, c.now, $2::uuid FROM quota_window AS c WHERE (SELECT h.own_slot_taken_at IS NULL AND h.places < $3::integer FROM held AS h)
     RETURNING true
 )
-SELECT (SELECT count(*) FROM renewed) + (SELECT count(*) FROM inserted) FROM counting
+SELECT (SELECT count(*) FROM renewed) + (SELECT count(*) FROM inserted) FROM quota_window

@@ -92,37 +92,37 @@ func TestTwilioMessagesReachExpectedOutcomes(t *testing.T) {
 		"  query: {To: \"{{details.to}}\", PageSize: 1000}\n  record_at: messages\n", "",
 	}
 	for name, c := range map[string]struct {
-		limited  int
-		loses    bool
-		pairs    []string
-		details  string
-		first    pawl.Status
-		shows    string
-		later    string // the message's final status
-		last     pawl.Status
-		ends     string
-		messages int
+		limited   int
+		loses     bool
+		edits     []string // pairs of old and new text in the provider file
+		details   string
+		first     pawl.Status
+		firstText string // part of the first result or reason
+		later     string // the message's final status
+		last      pawl.Status
+		lastText  string // part of the last one
+		messages  int
 	}{
-		"success":                  {first: unknown, shows: "status queued; the provider's ID is SM1", last: succeeded, ends: "SM1", messages: 1},
-		"pending, and then failed": {first: unknown, later: "failed", last: failed, ends: "failed (code 30001)", messages: 1},
-		"refusal":                  {details: invalid, first: failed, shows: "400 (code 21211)", last: failed},
-		"rate limit":               {limited: 1, first: admitted, shows: "429 (code 20429)", last: succeeded, messages: 1},
-		"rate limit, a refusal":    {limited: 1, details: invalid, first: admitted, last: failed, ends: "21211"},
-		"lost response":            {loses: true, first: unknown, last: succeeded, ends: "SM1", messages: 1},
-		"lost response, a failure": {loses: true, first: unknown, later: "failed", last: failed, ends: "30001", messages: 1},
-		"no reference":             {pairs: withoutReference, first: unknown, last: succeeded, ends: "SM1", messages: 1},
+		"success":                  {first: unknown, firstText: "status queued; the provider's ID is SM1", last: succeeded, lastText: "SM1", messages: 1},
+		"pending, and then failed": {first: unknown, later: "failed", last: failed, lastText: "failed (code 30001)", messages: 1},
+		"refusal":                  {details: invalid, first: failed, firstText: "400 (code 21211)", last: failed},
+		"rate limit":               {limited: 1, first: admitted, firstText: "429 (code 20429)", last: succeeded, messages: 1},
+		"rate limit, a refusal":    {limited: 1, details: invalid, first: admitted, last: failed, lastText: "21211"},
+		"lost response":            {loses: true, first: unknown, last: succeeded, lastText: "SM1", messages: 1},
+		"lost response, a failure": {loses: true, first: unknown, later: "failed", last: failed, lastText: "30001", messages: 1},
+		"no reference":             {edits: withoutReference, first: unknown, last: succeeded, lastText: "SM1", messages: 1},
 		"no reference, lost response": {
-			pairs: withoutReference, loses: true, first: unknown, last: pawl.StatusNeedsReconciliation, messages: 1,
+			edits: withoutReference, loses: true, first: unknown, last: pawl.StatusNeedsReconciliation, messages: 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := &twilio{limited: c.limited, loses: c.loses}
-			r := newRig(t, copyEdited(t, twilioFile, c.pairs...), m.ServeHTTP)
-			r.want(r.execute("k", c.details), c.first, c.shows)
+			r := newRig(t, copyEdited(t, twilioFile, c.edits...), m.ServeHTTP)
+			r.want(r.execute("k", c.details), c.first, c.firstText)
 			r.recoverIn(time.Minute)
 			m.finish(cmp.Or(c.later, "delivered"))
 			r.restart()
-			r.want(r.recoverAll(), c.last, c.ends)
+			r.want(r.recoverAll(), c.last, c.lastText)
 			if n := m.finish(""); n != c.messages {
 				t.Errorf("Twilio has %d messages, want %d", n, c.messages)
 			}

@@ -32,8 +32,8 @@ import (
 	"github.com/pawl-go/pawl/webhook"
 )
 
-// A process holds the state of one server. After startup, only the reload goroutine changes it. Request handlers read
-// the changing parts through the atomic fields.
+// A process holds the state of one server. After startup, only the reload goroutine changes it, except for
+// connections, which has its own lock. Request handlers read the changing parts through the atomic fields.
 type process struct {
 	configPath   string
 	load         func() (config.Config, error)
