@@ -28,7 +28,8 @@ async function deploy(t, yaml) {
   d.configure = text => {
     const worker = text.includes("credentials:") ? "" : "credentials: {worker: {token_file: secrets/worker, principal: w, rights: [execute]}}\n";
     writeFileSync(folder + "/pawl.yaml", `store: sqlite:pawl.db\nlisten: 127.0.0.1:0\n${worker}${text.replace("https://pawl.example/console/", d.url)}`);
-    return Promise.all(servers.map(s => s.kill("SIGHUP") && s.line(/is reloaded/)));
+    // Deleting the console ends all sign-ins at once, but its URL changes only with a restart.
+    return Promise.all(servers.map(s => s.kill("SIGHUP") && s.line(/is reloaded|restart the server/)));
   };
   mkdirSync(folder + "/secrets");
   for (const name of ["worker", "bob.token", "console-client", "console-cookie", "console-proxy"]) {
