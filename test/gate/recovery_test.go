@@ -291,8 +291,8 @@ func TestCase_CD12_CloseWaitsForCallsAndRejectsNewWork(t *testing.T) { // [E7]
 
 func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 	for name, perform := range map[string]func() (pawl.Outcome, error){
-		"an error":                  func() (pawl.Outcome, error) { return pawl.Outcome{}, &secretError{"secret"} },
-		"an outcome and an error":   func() (pawl.Outcome, error) { return pawl.Succeeded("cr_1"), &secretError{"secret"} },
+		"an error":                  func() (pawl.Outcome, error) { return pawl.Outcome{}, &leakyError{"secret"} },
+		"an outcome and an error":   func() (pawl.Outcome, error) { return pawl.Succeeded("cr_1"), &leakyError{"secret"} },
 		"the zero outcome":          func() (pawl.Outcome, error) { return pawl.Outcome{}, nil },
 		"Absent, which is for Find": func() (pawl.Outcome, error) { return pawl.Absent(), nil },
 		"a panic": func() (pawl.Outcome, error) {
@@ -333,10 +333,10 @@ func TestCase_CD14_CF5_AHandlerThatBreaks(t *testing.T) {
 	}
 }
 
-// secretError is an error whose text must not be logged.
-type secretError struct{ text string }
+// leakyError is an error whose text must not be logged.
+type leakyError struct{ text string }
 
-func (e *secretError) Error() string { return e.text }
+func (e *leakyError) Error() string { return e.text }
 
 func TestCase_CD15_DeclinedCallFailsWithoutRetry(t *testing.T) {
 	scenario(t, func(w *world) {
