@@ -5,7 +5,7 @@ The pages are CommonMark, which aligns that content with the item's text. MkDocs
 
 from typing import Any
 
-from markdown_it import MarkdownIt  # type: ignore[import-not-found]  # only make site installs it
+from markdown_it import MarkdownIt  # type: ignore[import-not-found, unused-ignore]  # only make site installs it
 
 
 def on_page_markdown(markdown: str, **_: Any) -> str:
