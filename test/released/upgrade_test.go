@@ -155,6 +155,16 @@ func (f *fleet) perform(name string, turn int) (action, error) {
 		a.operationID = got[0].Operation.ID // the attempt that created it got 503, so it stays open until recovery
 		return a, nil
 	}
+	// If the store stalls for longer than a lease, a retry takes over a task that has no call permit yet.
+	slices.SortFunc(winners, func(i, j int) int { return got[i].Task.Attempt - got[j].Task.Attempt })
+	for !started && len(winners) > 1 && got[winners[0]].Task.Attempt < got[winners[1]].Task.Attempt {
+		former := got[winners[0]]
+		r := f.send(turn, "/v1/tasks/"+former.Operation.ID+"/start", fmt.Sprintf(`{"token": %q}`, former.Task.Token))
+		if r.code == http.StatusOK {
+			return a, fmt.Errorf("a former owner got a call permit: %v", got)
+		}
+		winners = winners[1:]
+	}
 	if len(winners) != 1 {
 		return a, fmt.Errorf("the action has %d owners: %v", len(winners), got)
 	}
