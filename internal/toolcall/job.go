@@ -155,9 +155,16 @@ func (h *Holder) runJob(j *job) {
 
 // advanceJob reads the request once, runs the tool if possible, and reports whether the job should continue.
 func (h *Holder) advanceJob(j *job) bool {
+	before := j.status().request
 	r, err := h.readRequest(j)
 	if err == nil {
-		j.update(func(s *jobStatus) { s.setRequest(r) })
+		j.update(func(s *jobStatus) {
+			// During the read, refreshRequest may have applied a newer copy. It has then also woken the job.
+			stale := hasAdvanced(s.request, before) && hasAdvanced(s.request, r)
+			if !stale {
+				s.setRequest(r)
+			}
+		})
 		err = h.performIfReady(j, r)
 	}
 	if h.lifetime.Err() != nil {
@@ -342,13 +349,18 @@ func (j *job) setReported(blockers []approvals.Review) {
 // approved or started in the meantime. It ignores any other r, which may be older than the job's own copy.
 func (j *job) refreshRequest(r approvals.Review) {
 	j.update(func(s *jobStatus) {
-		approved := s.request.Status == rules.RequestWaiting && r.Status != rules.RequestWaiting && inProgress(r)
-		started := s.request.Status == rules.RequestApproved && statusOf(r).Open()
-		if approved || started {
+		if hasAdvanced(r, s.request) {
 			s.setRequest(r)
 			j.wakeUp()
 		}
 	})
+}
+
+// hasAdvanced reports whether r shows an approval or a start that another copy of the same request doesn't show.
+func hasAdvanced(r, other approvals.Review) bool {
+	approved := other.Status == rules.RequestWaiting && r.Status != rules.RequestWaiting && inProgress(r)
+	started := other.Status == rules.RequestApproved && statusOf(r).Open()
+	return approved || started
 }
 
 func (j *job) lastClientAttempt() clientAttempt {
