@@ -59,9 +59,13 @@ func TestLaptopNeedsNoConfiguration(t *testing.T) {
 		}
 		if status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.proxy.Process.Pid)); err == nil &&
 			!raceEnabled() {
-			peak := must.Value(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])))
-			w.Logf("the proxy needed %d KiB", peak)
-			w.equal("at most 50 MB", peak*1024 <= 50e6, true)
+			kibOf := func(field string) int {
+				return must.Value(strconv.Atoi(string(regexp.MustCompile(field + `:\s*(\d+)`).FindSubmatch(status)[1])))
+			}
+			// The executable's resident pages vary by 10 MB, depending on how the kernel has cached the file.
+			peak := kibOf("VmHWM") - kibOf("RssFile")
+			w.Logf("the proxy needed %d KiB, without mapped files", peak)
+			w.equal("at most 25 MB", peak*1024 <= 25e6, true)
 		}
 	})
 }
