@@ -221,10 +221,10 @@ func (p *process) hasExited() bool {
 
 // stop signals the process, if it is running, and waits for it and its guard to exit.
 func (p *process) stop(how syscall.Signal) {
-	if p == nil || p.hasExited() {
+	if p == nil {
 		return
 	}
-	_ = p.cmd.Process.Signal(how)
+	_ = p.cmd.Process.Signal(how) // fails if the process has exited
 	<-p.exited
 	_, _ = io.WriteString(p.guardStdin, "done\n")
 	_ = p.guard.Wait()
