@@ -107,7 +107,7 @@ func KeyReused(use driver.Use) error {
 			"use another one only for another action", what, Quoted(use.Name))
 }
 
-func newRevokedError(op driver.Operation) error {
+func newRevokedError() error {
 	return Refused(ReasonRevoked, "the grant was revoked; nothing ran under it, and nothing will")
 }
 
@@ -121,7 +121,7 @@ func StatusError(op driver.Operation) error {
 			"operation %s failed, and nothing happened; if the action is still wanted, approve it again with a new ID",
 			op.ID)}
 	case driver.Revoked:
-		return newRevokedError(op)
+		return newRevokedError()
 	case driver.NeedsReconciliation, driver.Conflict:
 		return driver.Errorf(driver.ErrPending,
 			"the outcome of operation %s isn't known, and an operator must determine it; "+

@@ -120,7 +120,7 @@ func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation,
 	case !v.Limits.Allow(target.Caller.Tenant, op.Intent.Kind, target.Use.Issuer): // [S1]
 		return driver.Operation{}, NotGranted(target.Use)
 	case op.Status == driver.Revoked:
-		return driver.Operation{}, newRevokedError(op)
+		return driver.Operation{}, newRevokedError()
 	case !same.Intent && target.Intent.Kind != "":
 		return driver.Operation{}, AddTypeHint(op.Intent, target.Intent, KeyReused(target.Use)) // [B1]
 	case !same.Session: // [M5]

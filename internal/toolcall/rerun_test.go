@@ -233,7 +233,7 @@ func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
 		defer firstHolder.Close()
 		w.holder = nil
 		w.options.Name, w.options.Origin = "server.py-22222222", "Asked in b."
-		w.wantText(w.review(w.call("waiting", "write", writeA).id).Why, "Warning", "another folder", first.id,
+		w.wantText(w.review(w.call("waiting", "write", writeA).id).Why, "Warning", "another directory", first.id,
 			needsReconciliation)
 		second := w.call("waiting", "write", writeB)
 		w.wantNoText(w.review(second.id).Why, "Warning")

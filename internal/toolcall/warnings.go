@@ -14,7 +14,7 @@ func foreignRequestNote(r approvals.Review) string {
 	if r.ID == "" {
 		return ""
 	}
-	return fmt.Sprintf("Warning: the same call came from another folder or command, %s. ", describeRequest(r))
+	return fmt.Sprintf("Warning: the same call came from another directory or command, %s. ", describeRequest(r))
 }
 
 // droppedMetaNote warns about the _meta fields that the tool won't receive. It returns "" if there are none.

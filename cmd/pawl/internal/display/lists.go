@@ -91,7 +91,7 @@ func Voided(user string, requests []approvals.Review) Table {
 	if len(requests) == 0 {
 		return Table{{fmt.Sprintf("No open request has an approval by %q. pawl approvals ID lists decisions.", user)}}
 	}
-	rows := Table{{"ID", "TENANT", "STATUS", "THE YES"}}
+	rows := Table{{"ID", "TENANT", "STATUS", "THE APPROVAL"}}
 	for _, r := range requests {
 		effect := "is void"
 		if r.Status != rules.RequestWaiting {
