@@ -45,7 +45,7 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 	for _, revision := range []string{"2025-11-25", "2026-07-28"} {
 		t.Run(revision, func(t *testing.T) {
 			w := newFixture(t, "direct")
-			direct := w.runSuite(suite, revision, w.startSuiteServer(server, revision))
+			direct := w.runSuite(suite, w.startSuiteServer(server, revision), "--requirements", revision)
 			t.Logf("%d of %d checks pass directly", len(direct.passed()), len(direct))
 			if len(direct.passed()) < 50 {
 				t.Fatal("the suite hardly ran")
@@ -57,8 +57,22 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 					if w.hasMode("url") {
 						w.target = []string{"--url", w.startSuiteServer(server, revision)}
 					}
-					w.compare(revision, direct, w.runSuite(suite, revision, w.proxyForSuite()))
+					w.compare(revision, direct, w.runSuite(suite, w.proxyForSuite(), "--requirements", revision))
 				})
+			}
+		})
+	}
+	// In the whole suite, these calls are queued behind one whose question an earlier scenario never answers [T5].
+	for _, scenario := range []string{
+		"input-required-result-tampered-state",
+		"input-required-result-capability-check",
+	} {
+		t.Run(scenario, func(t *testing.T) {
+			w := newFixture(t, "held, command")
+			w.target = []string{"--", server}
+			results := w.runSuite(suite, w.proxyForSuite(), "--scenario", scenario, "--spec-version", "2026-07-28")
+			if len(results) == 0 || len(results.passed()) != len(results) {
+				t.Errorf("the scenario also fails alone: %q", results)
 			}
 		})
 	}
@@ -109,12 +123,12 @@ func (c checks) passed() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(name string) bool { return c[name] != "" })
 }
 
-// runSuite runs the scenarios of a revision.
-func (w *fixture) runSuite(suite, revision, url string) checks {
+// runSuite runs the scenarios that flags select.
+func (w *fixture) runSuite(suite, url string, flags ...string) checks {
 	ctx, cancel := context.WithTimeout(w.Context(), 10*time.Minute)
 	defer cancel()
 	dir := w.TempDir()
-	run := exec.CommandContext(ctx, suite, "server", "--url", url, "--requirements", revision, "--output-dir", dir)
+	run := exec.CommandContext(ctx, suite, append([]string{"server", "--url", url, "--output-dir", dir}, flags...)...)
 	out, err := run.CombinedOutput() // it also fails after a check that fails directly
 	files := must.Value(filepath.Glob(filepath.Join(dir, "*", "checks.json")))
 	if len(files) == 0 {

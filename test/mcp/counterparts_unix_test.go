@@ -57,7 +57,8 @@ func TestRealFilesystemServer(t *testing.T) {
 		w.wantText(first.send(request("tools/call",
 			`{"name":"write_file","arguments":{"path":"`+file+`","content":"Hello"}}`)), "waiting")
 		first.signalGroup(syscall.SIGKILL)
-		w.approve(w.requests()[0].ID)
+		id := w.requests()[0].ID
+		w.approve(id)
 
 		next := w.proxy()
 		if w.hasMode("slow") {
@@ -65,7 +66,11 @@ func TestRealFilesystemServer(t *testing.T) {
 		} else if w.hasMode("roots") {
 			connect(next, 0)
 		}
-		w.awaitStatus("succeeded", w.requests()[0].ID)
+		if w.hasMode("roots") { // a session adopts calls only after it has made one that requires approval [T6]
+			w.wantText(next.send(request("tools/call",
+				`{"name":"create_directory","arguments":{"path":"`+project+`"}}`)), "waiting")
+		}
+		w.awaitStatus("succeeded", id)
 		w.equal("the file", string(must.Value(os.ReadFile(file))), "Hello")
 		next.signalGroup(syscall.SIGINT)
 		w.must(next.wait())
