@@ -31,8 +31,10 @@ func String() string {
 
 // commitOf returns Pawl's commit, whether Pawl is the main module or a dependency, or "" if it is unknown.
 func commitOf(info *debug.BuildInfo) string {
+	// If the source is inside another project's repository, Go records that project's commit, but derives no version.
+	isOwnRepository := info.Main.Path == modulePath && info.Main.Version != "(devel)"
 	for _, setting := range info.Settings {
-		if setting.Key == "vcs.revision" && info.Main.Path == modulePath {
+		if setting.Key == "vcs.revision" && isOwnRepository {
 			commit := setting.Value[:min(commitLength, len(setting.Value))]
 			if strings.HasSuffix(info.Main.Version, "+dirty") {
 				commit += ".dirty"

@@ -58,6 +58,7 @@ func TestCommitIsPawlsOwn(t *testing.T) {
 		want string
 	}{
 		"go run":               {info: command("(devel)", nil)},
+		"a copy in a monorepo": {info: command("(devel)", revision)},
 		"a clone at a tag":     {info: command("v1.0.0", revision), want: "0123456789ab"},
 		"an edited clone":      {info: command("v1.0.0+dirty", revision), want: "0123456789ab.dirty"},
 		"an installed commit":  {info: command(pseudoVersion, nil), want: "aaaaaaaaaaaa"},
