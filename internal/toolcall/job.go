@@ -159,13 +159,13 @@ func (h *Holder) advanceJob(j *job) bool {
 	r, err := h.readRequest(j)
 	if err == nil {
 		j.update(func(s *jobStatus) {
-			// During the read, refreshRequest may have applied a newer copy. It has then also woken the job.
+			// During the read, refreshRequest may have applied a newer copy.
 			stale := hasAdvanced(s.request, before) && hasAdvanced(s.request, r)
 			if !stale {
 				s.setRequest(r)
 			}
 		})
-		err = h.performIfReady(j, r)
+		err = h.performIfReady(j, j.status().request)
 	}
 	if h.lifetime.Err() != nil {
 		return false

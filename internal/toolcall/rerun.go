@@ -40,7 +40,7 @@ func (s successor) note() string {
 	switch r := s.earlierRun; statusOf(r) {
 	case driver.NeedsReconciliation:
 		return fmt.Sprintf("%s may have had an effect: %.200q. "+
-			"On your own machine, or with the operate permission, approving records that call as failed. ",
+			"On your own machine, or with the operate permission, your approval marks that call as failed. ",
 			r.ID, r.Reason)
 	case driver.Failed:
 		return fmt.Sprintf("%s failed: %.200q. ", r.ID, r.Reason)
