@@ -53,28 +53,28 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 			for _, mode := range []string{"free, url", "free, command", "held, url", "held, command"} {
 				t.Run(mode, func(t *testing.T) {
 					w := newFixture(t, mode)
-					w.target = []string{"--", server}
-					if w.hasMode("url") {
-						w.target = []string{"--url", w.startSuiteServer(server, revision)}
-					}
-					w.compare(revision, direct, w.runSuite(suite, w.proxyForSuite(), "--requirements", revision))
+					url := w.proxyForSuite(server, revision)
+					w.compare(revision, direct, w.runSuite(suite, url, "--requirements", revision))
 				})
 			}
 		})
 	}
-	// In the whole suite, these calls are queued behind one whose question an earlier scenario never answers [T5].
+	// In the whole suite, these calls are queued behind a call whose question an earlier scenario never answers [T5].
 	for _, scenario := range []string{
 		"input-required-result-tampered-state",
 		"input-required-result-capability-check",
 	} {
-		t.Run(scenario, func(t *testing.T) {
-			w := newFixture(t, "held, command")
-			w.target = []string{"--", server}
-			results := w.runSuite(suite, w.proxyForSuite(), "--scenario", scenario, "--spec-version", "2026-07-28")
-			if len(results) == 0 || len(results.passed()) != len(results) {
-				t.Errorf("the scenario also fails alone: %q", results)
-			}
-		})
+		const revision = "2026-07-28"
+		for _, mode := range []string{"held, url", "held, command"} {
+			t.Run(scenario+"/"+mode, func(t *testing.T) {
+				w := newFixture(t, mode)
+				url := w.proxyForSuite(server, revision)
+				results := w.runSuite(suite, url, "--scenario", scenario, "--spec-version", revision)
+				if len(results) == 0 || len(results.passed()) != len(results) {
+					t.Errorf("the scenario also fails alone: %q", results)
+				}
+			})
+		}
 	}
 }
 
@@ -94,7 +94,11 @@ func (w *fixture) startSuiteServer(program, revision string) string {
 }
 
 // proxyForSuite returns the URL of a proxy whose tools are all exempt, or all approved by Bob.
-func (w *fixture) proxyForSuite() string {
+func (w *fixture) proxyForSuite(server, revision string) string {
+	w.target = []string{"--", server}
+	if w.hasMode("url") {
+		w.target = []string{"--url", w.startSuiteServer(server, revision)}
+	}
 	w.options.Wait = 0
 	w.options.Timeout = 10 * time.Second
 	w.options.Free = nil

@@ -18,7 +18,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -45,15 +44,14 @@ func TestRealFilesystemServer(t *testing.T) {
 		if w.hasMode("no client") {
 			file = filepath.Join(argDir, "a.txt")
 		}
-		connect := func(p *proxy, delay time.Duration) {
+		connect := func(p *proxy) (rootsResponse string) {
 			p.initSession()
 			question := readRPC(p.readLine())
 			w.equal("the server's request", question.Method, "roots/list")
-			time.Sleep(delay)
-			fmt.Fprintln(p.in, question.answer(result(`{"roots":[{"uri":"file://`+project+`"}]}`)))
+			return question.answer(result(`{"roots":[{"uri":"file://` + project + `"}]}`))
 		}
 		first := w.proxy()
-		connect(first, 0)
+		fmt.Fprintln(first.in, connect(first))
 		w.wantText(first.send(request("tools/call",
 			`{"name":"write_file","arguments":{"path":"`+file+`","content":"Hello"}}`)), "waiting")
 		first.signalGroup(syscall.SIGKILL)
@@ -61,14 +59,15 @@ func TestRealFilesystemServer(t *testing.T) {
 		w.approve(id)
 
 		next := w.proxy()
-		if w.hasMode("slow") {
-			connect(next, 4*time.Second)
-		} else if w.hasMode("roots") {
-			connect(next, 0)
-		}
-		if w.hasMode("roots") { // a session adopts calls only after it has made one that requires approval [T6]
+		if w.hasMode("roots") {
+			rootsResponse := connect(next)
+			// A session adopts calls only after it has made one that requires approval [T6].
 			w.wantText(next.send(request("tools/call",
 				`{"name":"create_directory","arguments":{"path":"`+project+`"}}`)), "waiting")
+			if w.hasMode("slow") {
+				w.awaitStatus("admitted", id)
+			}
+			fmt.Fprintln(next.in, rootsResponse)
 		}
 		w.awaitStatus("succeeded", id)
 		w.equal("the file", string(must.Value(os.ReadFile(file))), "Hello")
