@@ -21,7 +21,7 @@ archives:
     files:
       - LICENSE
       - {src: dist/THIRD_PARTY_NOTICES.txt, strip_parent: true} # from make packages
-      - README.md
+      - {src: deploy/archive-readme.md, dst: README.md} # the main README needs a clone
       - deploy/pawl.service
       - deploy/pawl.yaml
       - deploy/providers
