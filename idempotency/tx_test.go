@@ -210,7 +210,7 @@ func testCrash(t *testing.T, db database, address string) {
 	db.wantOneOrder(t, "died in a transaction")
 }
 
-// TestDyingProcess is the child process of crash. It dies while handlers are running under both New and InTx.
+// TestDyingProcess is a child process that dies while handlers are running under both New and InTx.
 func TestDyingProcess(t *testing.T) {
 	address := os.Getenv("DIE_ON")
 	if address == "" {

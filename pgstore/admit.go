@@ -97,7 +97,7 @@ func (s *Store) Revoke(ctx context.Context, r driver.Revocation) (inserted bool,
 }
 
 // Issue inserts a grant unless its ID is in use, and returns what is then stored under the ID. See
-// [driver.Store] for the exact conditions.
+// [driver.Store] and [driver.Approver] for the exact conditions.
 func (s *Store) Issue(ctx context.Context, i driver.Issuance) (k driver.Known, err error) {
 	if i.StoreID != s.identity.StoreID {
 		return k, nil

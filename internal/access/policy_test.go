@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 )
 
-func TestEverySessionEnforcesTheWholePolicy(t *testing.T) {
+func TestEverySessionRestrictsNamesAndKinds(t *testing.T) {
 	policy := access.Policy{
 		StrictNames: true,
 		OnlyKinds:   []string{"mail.send", "refund", "credit"},

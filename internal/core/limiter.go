@@ -31,7 +31,7 @@ const (
 // A write that hangs, for example on a dead connection, is no evidence of load, and must not block new work. A busy
 // limiter therefore divides time into periods, and counts only the writes that began in the last two.
 type limiter struct {
-	timeout time.Duration // StoreCallTimeout: the length of a period, and twice the longest wait in the queue
+	timeout time.Duration // StoreCallTimeout: the shortest period, and twice the longest wait in the queue
 	wasFull atomic.Bool   // the value of isFull when mu was last unlocked
 
 	mu           sync.Mutex // release it with l.unlock, which updates wasFull

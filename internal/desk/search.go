@@ -84,8 +84,8 @@ func (d *Desk) matchesName(name string, req *driver.Request, user driver.Caller)
 	return shown != "" && spelling.Alike(strings.TrimSuffix(name, " at "+user.Tenant), shown)
 }
 
-// matchesApproverName is like isNamed, but also accepts one word of a name, such as Bob, unless that names a listed
-// user.
+// matchesApproverName is like matchesName, but also accepts one word of a name, such as Bob, unless that names a
+// listed user.
 func (d *Desk) matchesApproverName(name string, req *driver.Request, user driver.Caller) bool {
 	if d.matchesName(name, req, user) {
 		return true

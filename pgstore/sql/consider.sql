@@ -54,7 +54,8 @@ DELETE FROM pawl.grants WHERE id = $1::uuid
 -- Writes approval requests that were read without a lock (compare-and-swap), each with its new grant if
 -- issued_at isn't null [Q4]. It returns the IDs that it wrote. It skips a request that has changed since the
 -- read, whose operation was created or deleted since then, or whose requester may have reached max_waiting. If
--- a grant was inserted in the meantime, the statement fails.
+-- a grant was inserted in the meantime, the statement fails. A null read_hash means that the request is new.
+-- waiting_in_batch counts the pending requests of the same requester and kind that come earlier in the batch.
 WITH allowed AS MATERIALIZED (
     SELECT n.*
       FROM @rows(id uuid, kind text, identity_provider text, tenant text, principal text, asked_at timestamptz, answer_by timestamptz, approved_at timestamptz, request_epoch bigint, stage smallint, stage_until timestamptz, notice_at timestamptz, notice_failed boolean, record text, read_hash bytea, operation_existed boolean, max_waiting bigint, waiting_in_batch bigint, issuer text, namespace text, name text, approved_by text, grant_identity_provider text, grant_tenant text, grant_principal text, grant_kind text, details text, issued_at timestamptz, expires_at timestamptz, grant_epoch bigint)

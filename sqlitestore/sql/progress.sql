@@ -2,7 +2,7 @@
 -- docs/internals/sql.md explains the column names and the status codes.
 
 -- name: progress_operations
--- The statuses of the operations with the IDs ?1, in hexadecimal.
+-- The statuses of the operations with the hexadecimal IDs ?1.
 SELECT o.id, o.status
 FROM json_each(?1) CROSS JOIN pawl_operations AS o ON o.id = unhex(value)
 

@@ -41,7 +41,7 @@ type cluster struct {
 }
 
 func needCluster(t *testing.T) {
-	needMachines(t)
+	needMachinePrograms(t)
 	needtest.Programs(t, "patroni", "etcd")
 	if help, _ := exec.Command("etcd", "--help").CombinedOutput(); !bytes.Contains(help, []byte("--enable-v2")) {
 		needtest.Missing(t, "the cluster needs etcd 3.4 or 3.5")
@@ -77,7 +77,7 @@ func newCluster(t *testing.T, dir string) (*run, string, faultPlan) {
 	if faultDuration(t) == 0 {
 		s.outages = s.outages[:1]
 	} else {
-		s.slow = []fault{c.slowCommits(c.holdStandbys)}
+		s.slowdowns = []fault{c.slowCommits(c.holdStandbys)}
 	}
 	return c.run, dsn(proxied...), s
 }

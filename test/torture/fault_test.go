@@ -16,21 +16,21 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// A fault breaks something and then repairs it. It counts only if strike reports that it took effect.
+// A fault breaks something and then repairs it. It counts only if inject reports that it took effect.
 type fault struct {
 	name   string
 	weight int
 	inject func(*rand.Rand) bool
 }
 
-// faultPlan is a store, and the faults that it has besides those of instances.
+// faultPlan lists a store's faults, which are injected along with those of the instances.
 type faultPlan struct {
 	small     []fault // They overlap with each other and with outages.
 	outages   []fault // They happen one at a time.
 	outageGap time.Duration
 	clocks    []clock
 	callers   int           // the default is maxCallers
-	slow      []fault       // They take turns with the outages, and the store stays within its bounds.
+	slowdowns []fault       // They add latency within the store's bounds, and take turns with the outages.
 	hold      time.Duration // how long a busy transaction keeps its connection; the default is half a second
 }
 
@@ -38,7 +38,7 @@ type faultPlan struct {
 func (r *run) injectFaults(s faultPlan, length time.Duration) {
 	small := slices.Concat(r.instanceFaults(), s.small)
 	load := r.loadFaults(s)
-	large := slices.Concat(s.outages, s.slow)
+	large := slices.Concat(s.outages, s.slowdowns)
 	small = append(small, r.clockFault(s.clocks))
 	await(r, "pawl serve admits", func() error { return errUnless(r.ctx.Err() != nil || r.count(servedCalls, 0) > 0) })
 	ctx, cancel := context.WithCancel(r.ctx)

@@ -32,9 +32,13 @@ type machine struct {
 // gateway is the test's own address in the sandbox's network.
 const gateway = "192.0.2.254"
 
-func needMachines(t *testing.T) (faketime string) {
+func needMachinePrograms(t *testing.T) {
 	pgtest.Versions(t)
 	needtest.Programs(t, "nsenter", "unshare", "setpriv")
+	findLibfaketime(t)
+}
+
+func findLibfaketime(t *testing.T) (path string) {
 	found, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
 	if found == nil {
 		needtest.Missing(t, "libfaketime isn't installed; see CONTRIBUTING.md")
@@ -59,7 +63,7 @@ func newMachines(t *testing.T, dir string, major int, names ...string) (all []*m
 		must.Succeed(t, os.WriteFile(m.file("bin/postgres"), fmt.Appendf(nil,
 			"#!/bin/sh\nLD_PRELOAD=%q %s=%q "+
 				"FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 exec %q \"$@\"\n",
-			needMachines(t), clockVariable, m.clock, filepath.Join(pgtest.BinDir(major), "postgres")), 0o755))
+			findLibfaketime(t), clockVariable, m.clock, filepath.Join(pgtest.BinDir(major), "postgres")), 0o755))
 		t.Cleanup(func() {
 			m.kill()
 			if log, _ := os.ReadFile(m.file("log")); t.Failed() {
@@ -78,7 +82,7 @@ func (m *machine) boot() {
 	m.initCmd = exec.Command("nsenter", "--net=net", "sh", "-ec", `exec >>log 2>&1
 		mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; rm -f disk/data/postmaster.pid
 		exec setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$0"`, m.script)
-	m.initCmd.Dir, m.initCmd.SysProcAttr = m.dir, namespaces(0)
+	m.initCmd.Dir, m.initCmd.SysProcAttr = m.dir, namespaceAttributes(0)
 	m.initCmd.Env = append([]string{
 		"PATH=" + m.file("bin") + ":" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + m.dir,
 	}, m.env...)
@@ -127,10 +131,10 @@ func newPostgreSQL(t *testing.T, dir string) (*run, string, faultPlan) {
 	m.boot()
 	p := newProxy()
 	r := newRun(t, dsn(m.address))
-	r.watch(plainWrite, m.address)
+	r.watch(writeToWAL, m.address)
 	return r, dsn(p.listenFor(t, m.address+":5432")), faultPlan{
 		small: p.faults(), clocks: []clock{m.clock}, outageGap: 20 * time.Second,
-		slow: []fault{r.slowCommits(p.holdCommits)},
+		slowdowns: []fault{r.slowCommits(p.holdCommits)},
 		outages: []fault{
 			{"database killed", 2, func(*rand.Rand) bool { m.kill(); m.boot(); return true }},
 			{"disk full", 1, func(*rand.Rand) bool { // A ballast in tmpfs takes memory, so the volume shrinks first.

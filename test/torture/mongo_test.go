@@ -78,7 +78,7 @@ func newSharded(t *testing.T, dir string) (*run, string, faultPlan) {
 		c.probes = append(c.probes, probe)
 		c.watchShard(probe)
 	}
-	s.slow = []fault{c.slowCommits(c.holdSecondaries)}
+	s.slowdowns = []fault{c.slowCommits(c.holdSecondaries)}
 	s.outages = []fault{
 		{"shard's primary stepped down", 6, c.stepDown},
 		{"shard's primary killed", 8, c.killPrimary},

@@ -28,9 +28,10 @@ const sandboxVariable = "PAWL_TORTURE_SANDBOX"
 
 func inSandbox() bool { return os.Getenv(sandboxVariable) != "" && os.Getpid() == 1 }
 
-func namespaces(more uintptr) *syscall.SysProcAttr {
+// namespaceAttributes gives a child process its own PID, IPC, and mount namespaces.
+func namespaceAttributes(extraCloneFlags uintptr) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{
-		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC | more,
+		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC | extraCloneFlags,
 		Unshareflags: syscall.CLONE_NEWNS,
 	}
 }
@@ -52,7 +53,7 @@ func sandbox(t *testing.T, env []string, do func(dir string)) {
 	}
 	needtest.Programs(t, "ip", "mount")
 	probe := exec.Command("mount", "-t", "proc", "proc", "/proc")
-	probe.SysProcAttr = namespaces(syscall.CLONE_NEWNET)
+	probe.SysProcAttr = namespaceAttributes(syscall.CLONE_NEWNET)
 	if err := probe.Run(); err != nil {
 		needtest.Missing(t, "this test needs root, to create namespaces: %v", err)
 	}
@@ -63,7 +64,7 @@ func sandbox(t *testing.T, env []string, do func(dir string)) {
 		"-test.timeout="+(faultDuration(t)+15*time.Minute).String())
 	cmd.Env = slices.Concat(os.Environ(), env,
 		[]string{sandboxVariable + "=" + dir, "TMPDIR=" + dir, "GOMAXPROCS=1"})
-	cmd.SysProcAttr, cmd.Stdout = namespaces(syscall.CLONE_NEWNET), os.Stdout
+	cmd.SysProcAttr, cmd.Stdout = namespaceAttributes(syscall.CLONE_NEWNET), os.Stdout
 	if faultDuration(t) == 0 {
 		cmd.Stdout = t.Output()
 	}

@@ -83,7 +83,7 @@ func (t *timeline) recordWrite() {
 // write tries one write without Pawl, and reports whether it is durable.
 type write func(context.Context, *pgx.Conn) (bool, error)
 
-func plainWrite(ctx context.Context, conn *pgx.Conn) (bool, error) {
+func writeToWAL(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	_, err := conn.Exec(ctx, "SELECT pg_logical_emit_message(true, 'probe', '')")
 	return err == nil, err
 }

@@ -78,7 +78,7 @@ func TestGuaranteesHoldUnderTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13,
 		})
 	}
 	start("SQLite", needLoopDevices, newSQLiteOnDisk)
-	start("PostgreSQL", func(t *testing.T) { needMachines(t) }, newPostgreSQL)
+	start("PostgreSQL", func(t *testing.T) { needMachinePrograms(t) }, newPostgreSQL)
 	start("cluster", needCluster, newCluster)
 	if faultDuration(t) > 0 { // Its ten servers take too long for the short form.
 		start("MongoDB", needMongoDB, newSharded)
@@ -177,7 +177,7 @@ func newSQLite(t *testing.T, dir string) (*run, string, faultPlan) {
 	return r, store, faultPlan{
 		clocks:    []clock{r.hostClock},
 		outageGap: 15 * time.Second,
-		slow:      []fault{r.slowCommits(func(d time.Duration) bool { return r.holdWriteLock(file, d) })},
+		slowdowns: []fault{r.slowCommits(func(d time.Duration) bool { return r.holdWriteLock(file, d) })},
 		hold:      50 * time.Millisecond, // SQLite runs one transaction at a time.
 	}
 }
