@@ -85,8 +85,11 @@ func hasOrigin(r approvals.Review, origin string) bool {
 	return strings.HasSuffix(r.Why, origin)
 }
 
-// newRunMarker ends the warning about an earlier request.
-const newRunMarker = "This request is for a new run."
+// The start and the end of the duplicate warning, which describes an earlier request.
+const (
+	duplicateWarningPrefix = "Warning: the agent made the same call before, "
+	newRunMarker           = "This request is for a new run."
+)
 
 // humanApprovalMarker follows the warning of a request that must not be auto-approved. Unlike the request's After
 // field, it survives a write by version 0.2.
@@ -96,25 +99,26 @@ func requiresHumanApproval(r approvals.Review) bool {
 	return r.After != "" || strings.Contains(r.Why, newRunMarker+" "+strings.TrimSpace(humanApprovalMarker))
 }
 
-// lastRunPattern extracts the description of the successful request from a warning.
+// lastRunPattern extracts the description of the successful request from a duplicate warning.
 var lastRunPattern = regexp.MustCompile(`^Warning: [^(]*(as \S+ at \S+ \(succeeded\))`)
 
 // warningAfter returns the duplicate warning for the request that follows r. It carries over the last successful run
 // from r's own warning. Otherwise, a denial in between would hide that run from the approver.
 func warningAfter(r approvals.Review) string {
 	earlier := describeRequest(r)
-	run := lastRunPattern.FindStringSubmatch(r.Why)
+	run := lastRunPattern.FindStringSubmatch(warningOf(r))
 	if run != nil && statusOf(r) != driver.Succeeded {
 		earlier = run[1] + ", and " + earlier
 	}
-	return fmt.Sprintf("Warning: the agent made the same call before, %s. %s ", earlier, newRunMarker)
+	return fmt.Sprintf("%s%s. %s ", duplicateWarningPrefix, earlier, newRunMarker)
 }
 
-// warningOf returns the warning in a request's Why, or "". The agent gets it too, because it may have missed the
-// earlier request's result.
+// warningOf returns the duplicate warning in a request's Why, or "". The agent gets it too, because it may have missed
+// the earlier request's result.
 func warningOf(r approvals.Review) string {
 	warning, _, found := strings.Cut(r.Why, newRunMarker)
-	if !found {
+	// A first request's Why starts with the notes, which can quote the client's text.
+	if !found || !strings.HasPrefix(warning, duplicateWarningPrefix) {
 		return ""
 	}
 	return warning + newRunMarker

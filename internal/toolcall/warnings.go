@@ -7,7 +7,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 )
 
-// This file builds warnings for approvers. They are stored in an approval request's Why field, but never parsed.
+// This file builds notes for approvers, which are stored in an approval request's Why field. Unlike the duplicate
+// warning that can precede them, they must never be parsed, because they quote the client.
 
 // foreignRequestNote warns about r, an identical call from another directory or command. It returns "" if r is zero.
 func foreignRequestNote(r approvals.Review) string {
