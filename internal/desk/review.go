@@ -339,7 +339,7 @@ func (d *Desk) describeMissingApprovals(review *Review, user User, req *driver.R
 // describeRemaining describes the approvals that a rule still requires, such as "1 more person with the role lead".
 func (r rule) describeRemaining(approved int) string {
 	if r.OnlyAsker {
-		return "the asker"
+		return "the asker" // the released value of waits_for
 	}
 	left := max(1, r.People-approved) // at least 1, because a change to the people list can change the count
 	text := strconv.Itoa(left)

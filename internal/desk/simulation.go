@@ -51,7 +51,7 @@ type Simulation struct {
 // Simulate starts a simulation of a rule in a tenant. The requester is a placeholder that differs from all approvers.
 // Under a requester-only rule, SimulateApproval makes the first approver the requester.
 func (d *Desk) Simulate(r ResolvedRule, tenant string) *Simulation {
-	const requester = "(the asker)"
+	const requester = "(the requester)"
 	now := time.Unix(1, 0)
 	req := &driver.Request{
 		Use:      driver.Use{Issuer: d.identity.Realm, Namespace: tenant},

@@ -56,6 +56,10 @@ const (
 	ToolDeclined    = "the user declined or dismissed the tool's question, and the tool responded: "
 )
 
+// neverStartedPrefix begins the reason of an action that didn't start within its call window. The Python and TypeScript
+// packages write and match the same text.
+const neverStartedPrefix = "never started: the time for provider calls is over"
+
 // ReapprovalPrefix returns the prefix of the reason of a tool call that was recorded as failed because a later request
 // for the same call was approved.
 func ReapprovalPrefix(laterID string) string {

@@ -119,7 +119,7 @@ func AfterObservation(status driver.Status, lookup Outcome) Step {
 // NeverStarted returns the failure reason for an action that didn't start within its call window. last, which may be
 // empty, explains why the last attempt had no effect.
 func NeverStarted(last string) string {
-	reason := "never started: the time for provider calls is over"
+	reason := neverStartedPrefix
 	if last != "" {
 		reason += "; the last attempt: " + last
 	}

@@ -263,7 +263,7 @@ func (h *Holder) probeTool(j *job) (tool, error) {
 	t, err := h.fetchTool(h.lifetime, server, j.tool)
 	if rpcErr, ok := errors.AsType[*Error](err); ok && rpcErr.Status != 0 {
 		return t, api.Unavailable(
-			fmt.Sprintf("the MCP server refuses the proxy with the HTTP status %d", rpcErr.Status))
+			fmt.Sprintf("the MCP server rejects the proxy with the HTTP status %d", rpcErr.Status))
 	}
 	if errors.Is(err, errUnlisted) {
 		return t, rules.Refused(rules.ReasonKind, "the MCP server no longer lists the tool")

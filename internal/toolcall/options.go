@@ -72,10 +72,11 @@ func (o Options) checkTools() error {
 	}
 	for _, name := range o.AlwaysFree {
 		if strings.ContainsAny(name, `*?[\`) { // a server could add a destructive tool that matches
-			return misconfigured("%q is a pattern; list each always-free tool by its exact name", name)
+			return misconfigured("%q is a pattern; give the exact name of each tool that never needs approval", name)
 		}
 		if o.Kinds[name] != "" || matchesAny(name, o.Refused...) {
-			return misconfigured("the tool %q is always free, and also has a kind or is refused; choose one", name)
+			return misconfigured(
+				"the tool %q is listed as never needing approval, but also has a kind or is refused; choose one", name)
 		}
 	}
 	for _, kind := range o.kinds() {

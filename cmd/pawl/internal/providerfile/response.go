@@ -186,7 +186,7 @@ func (p *Provider) classifyResponse(r response) rules.Outcome {
 	}
 	switch {
 	case p.isTryLater(r): // [G6]
-		return errorOutcome(rules.OutcomeNotSent, p.responseError(r, "turned the call away"))
+		return errorOutcome(rules.OutcomeNotSent, p.responseError(r, "temporarily rejected the call"))
 	case p.isDeclined(r):
 		return errorOutcome(rules.OutcomeFailed, p.responseError(r, "refused"))
 	}
