@@ -54,7 +54,7 @@ func (s sources) seedRuntime(dir string) error {
 		return fmt.Errorf("go env: %w", err)
 	}
 	root, moduleCache, _ := strings.Cut(strings.TrimSpace(string(output)), "\n")
-	if strings.HasPrefix(root, moduleCache) {
+	if strings.HasPrefix(root, moduleCache+string(filepath.Separator)) {
 		return fmt.Errorf("an overlay can't change the downloaded toolchain in %s; install that version of Go", root)
 	}
 	for _, patch := range simulation.RuntimePatches() {
