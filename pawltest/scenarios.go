@@ -10,11 +10,12 @@ import (
 )
 
 // runWithoutFaults validates the test setup, and measures how many requests one action takes. Without it, any handler
-// would pass if Count never rose or the handler bypassed the network.
-func (sim *simulation) runWithoutFaults() (requests int, overHTTP bool) {
+// would pass if Count never rose or the handler bypassed the network. usesTransport reports whether the requests went
+// through the network's HTTP transport, which the faults with an HTTP status need.
+func (sim *simulation) runWithoutFaults() (requests int, usesTransport bool) {
 	p := sim.startProcess(process{})
 	sim.execute(p, sim.Intent)
-	p.network.withLock(func() { requests, overHTTP = p.network.requests, len(p.network.proxies) > 0 })
+	p.network.withLock(func() { requests, usesTransport = p.network.requests, len(p.network.proxies) > 0 })
 	if sim.operation().Status != driver.Succeeded || sim.countActions() == 0 {
 		sim.recordSetupError(violation{
 			message: "without any fault, the action must succeed, and Count must rise; " +
@@ -25,7 +26,7 @@ func (sim *simulation) runWithoutFaults() (requests int, overHTTP bool) {
 			message: "the handler doesn't use the network, so no fault can reach it; use Network.URL or pawltest.Call",
 		})
 	}
-	return requests, overHTTP
+	return requests, usesTransport
 }
 
 // runCallFault injects f into Perform's request number at, runs recovery, and then delivers any delayed request. If

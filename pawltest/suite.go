@@ -30,8 +30,8 @@ type Subject struct {
 }
 
 // Run tests a handler against lost responses, server errors, retryable statuses such as 429, timeouts, crashes, a
-// declined action, and expired idempotency keys. Each scenario is a subtest that calls setup for a new [Subject].
-// Scenarios run sequentially, and don't wait for real timeouts.
+// declined action, and expired idempotency keys. Each scenario calls setup for a new [Subject]. The first has no
+// faults, and the others are subtests. Scenarios run sequentially, and don't wait for real timeouts.
 //
 // A scenario fails if the provider performed the action twice, or if the handler reported an outcome that
 // [Subject.Count] contradicts. The failure message quotes the relevant advice from the handler guide. An operation that
@@ -44,7 +44,8 @@ func Run(t *testing.T, setup func(t *testing.T) Subject) {
 	run(t, setup, (*testing.T).Error)
 }
 
-func run(t *testing.T, setup func(*testing.T) Subject, fail func(*testing.T, ...any)) {
+// run is [Run] with a function that reports each failed scenario, so that this package's tests can expect failures.
+func run(t *testing.T, setup func(*testing.T) Subject, reportFailure func(*testing.T, ...any)) {
 	t.Helper()
 	play := func(t *testing.T, scenario func(*simulation)) (passed bool) {
 		t.Helper()
@@ -52,17 +53,17 @@ func run(t *testing.T, setup func(*testing.T) Subject, fail func(*testing.T, ...
 		scenario(sim)
 		message := sim.failureMessage()
 		if message != "" {
-			fail(t, message)
+			reportFailure(t, message)
 		}
 		return message == ""
 	}
 	// This scenario isn't a subtest, because the others need its measurements even if -run selects only one of them.
 	var requests int
-	var overHTTP bool
-	if !play(t, func(sim *simulation) { requests, overHTTP = sim.runWithoutFaults() }) {
+	var usesTransport bool
+	if !play(t, func(sim *simulation) { requests, usesTransport = sim.runWithoutFaults() }) {
 		return
 	}
-	for _, s := range append(callFaultScenarios(requests, overHTTP), otherScenarios()...) {
+	for _, s := range append(callFaultScenarios(requests, usesTransport), otherScenarios()...) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Helper()
 			play(t, s.play)
@@ -77,7 +78,7 @@ type scenario struct {
 
 // callFaultScenarios combines every fault with every request that Perform sends, because any of those requests can be
 // the one with the side effect.
-func callFaultScenarios(requests int, overHTTP bool) (all []scenario) {
+func callFaultScenarios(requests int, usesTransport bool) (all []scenario) {
 	for _, c := range []struct {
 		name      string
 		fault     fault
@@ -100,7 +101,7 @@ func callFaultScenarios(requests int, overHTTP bool) (all []scenario) {
 		{"slow response", fault{slow: true}, false},
 		{"slow request", fault{slow: true, late: true}, false},
 	} {
-		for at := 1; at <= requests && (overHTTP || !c.fault.needsHTTP()); at++ {
+		for at := 1; at <= requests && (usesTransport || !c.fault.needsHTTP()); at++ {
 			name := c.name
 			if at > 1 {
 				name += fmt.Sprintf(" at request %d", at)

@@ -48,11 +48,12 @@ func parametersOf(sql string) (list []parameter) {
 // @among(column) becomes a condition that doesn't change the result. In formMany, it repeats the IDs, so that
 // the server looks them up in the index even with a plan that was made while the table was empty.
 func expandRowMacros(sql, form string) string {
-	among, offsetFence := "true", ""
+	amongTemplate, plannerBarrier := "true", ""
 	if form != formOne {
-		among, offsetFence = "$1 = ANY ($$1::uuid[])", " OFFSET 0"
+		amongTemplate = "$1 = ANY ($$1::uuid[])" // $1 is the macro's column, and $$1 becomes the SQL parameter $1
+		plannerBarrier = " OFFSET 0"             // keeps the planner from merging the subquery into the statement
 	}
-	sql = amongMacro.ReplaceAllString(sql, among)
+	sql = amongMacro.ReplaceAllString(sql, amongTemplate)
 	var columns []string
 	have := map[string]bool{}
 	for i, p := range parametersOf(sql) {
@@ -73,7 +74,7 @@ func expandRowMacros(sql, form string) string {
 	}
 	// The subquery is empty if the session condition is false [A1, A3, A11].
 	table := "(SELECT " + strings.Join(columns, ", ") +
-		" FROM pawl.meta AS m WHERE m.one AND @session" + offsetFence + ") AS n"
+		" FROM pawl.meta AS m WHERE m.one AND @session" + plannerBarrier + ") AS n"
 	return rowsMacro.ReplaceAllLiteralString(sql, table)
 }
 

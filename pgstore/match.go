@@ -47,7 +47,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 		// instead.
 	}
 	skip := query{
-		name:     "scan_end_" + namedsql.Name(p.Of),
+		name:     "find_scan_cutoff_" + namedsql.Name(p.Of),
 		args:     []any{nullTime(p.Since), nullTime(p.Before), p.Limit - 1},
 		workload: workloadList,
 	}

@@ -16,7 +16,8 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) ([]driver.Brief, err
 	}
 	q := query{name: "scan_" + namedsql.Name(scan.Of), workload: workloadList, disabledSetting: bitmapScanSetting}
 	q.args = []any{
-		nullTime(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit, driver.BriefDetails,
+		nullTime(start.At), [16]byte(start.ID), scan.Kinds, scan.Tenants, scan.Issuers, scan.Limit,
+		driver.BriefDetails, // the size limit of the details
 	}
 	return queryRows(ctx, s, q, func(c columns) driver.Brief {
 		return driver.Brief{

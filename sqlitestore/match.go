@@ -45,7 +45,7 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		return nil, end, err
 	}
 	scanFrom := max(since, indexedUntil) // rows from this time on are scanned; earlier ones are looked up in an index
-	if err := t.forEach("scan_end_"+namedsql.Name(p.Of), func(r *row) {
+	if err := t.forEach("find_scan_cutoff_"+namedsql.Name(p.Of), func(r *row) {
 		end = r.time()
 	}, scanFrom, before, int64(p.Limit-1)); err != nil {
 		return nil, end, err

@@ -22,7 +22,7 @@ const (
 	docsDir    = "../docs/"
 )
 
-// exportedMetrics returns the names of all metrics.
+// exportedMetrics returns the names of this package's metrics.
 func exportedMetrics() []string {
 	descriptions := make(chan *prometheus.Desc, 100)
 	New(poolStore{}).Describe(descriptions)

@@ -78,6 +78,7 @@ pawl_store_up{realm="shop"} 1
 	})
 }
 
+// A poolStore is a stub that reports the statistics of a connection pool, which enables the pool's metrics.
 type poolStore struct{ driver.Store }
 
 func (poolStore) Identity() driver.Identity { return driver.Identity{Realm: "shop"} }

@@ -94,7 +94,7 @@ func (c decisionFlags) decideSeveral(ctx context.Context, b backend, decision st
 	var failures []error
 	fail := func(id string, err error) {
 		failures = append(failures, err)
-		display.Errorf("pawl: %q: %v\n", id, err)
+		display.Eprintf("pawl: %q: %v\n", id, err)
 	}
 	var list []approvals.Review
 	for _, id := range append([]string{c.ID}, c.More...) {

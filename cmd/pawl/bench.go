@@ -31,9 +31,9 @@ func (c *benchCommand) Run(ctx context.Context) error {
 	}
 	defer func() {
 		if location, err := remove(); err != nil {
-			display.Errorf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", location, err)
+			display.Eprintf("The %s can't be deleted: %v. If it exists, delete it yourself.\n", location, err)
 		} else {
-			display.Errorf("The benchmark used a temporary store next to yours, which is now deleted.\n")
+			display.Eprintf("The benchmark used a temporary store next to yours, which is now deleted.\n")
 		}
 	}()
 	var report bench.Report

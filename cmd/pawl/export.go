@@ -76,6 +76,6 @@ func printCoverage(e api.Export, c api.Coverage) {
 		display.Warn("this export is complete only from " + from +
 			"; earlier rows may have been purged, or lost in a restore")
 	default:
-		display.Errorf("pawl: nothing in this period has been purged; exports are complete from %s\n", from)
+		display.Eprintf("pawl: nothing in this period has been purged; exports are complete from %s\n", from)
 	}
 }

@@ -220,7 +220,7 @@ func (c *mcpCommand) storeOpener() (func(context.Context, func(driver.Store) err
 		path, err := defaultMCPStorePath()
 		return storeurl.Address{Path: path}.Create, err
 	}
-	c.startsAction = true
+	c.mayCreateDevStore = true
 	return c.opener()
 }
 

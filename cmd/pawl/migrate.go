@@ -127,5 +127,5 @@ func (c *migrateCommand) moveTo(ctx context.Context, target storeurl.Address) er
 			"--from can't be combined with --print, --adopt-clock, --adopt-timings, or --replicated; "+
 				"run them separately")
 	}
-	return move.Run(ctx, source.Path, target, func(line string) { display.Errorf("%s\n", line) })
+	return move.Run(ctx, source.Path, target, func(line string) { display.Eprintf("%s\n", line) })
 }

@@ -78,7 +78,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 	}
 	command.Err = cmp.Or(command.Err, program.Check(command.Path))
 	c.callTimeout = c.Timeout + killGracePeriod
-	c.startsAction = true
+	c.mayCreateDevStore = true
 	return c.withBackend(ctx, func(b backend) error {
 		if command.Err != nil {
 			switch _, err := b.Status(ctx, request); { // if an earlier run exists, continue and report its outcome
@@ -94,12 +94,12 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err := c.awaitApproval(ctx, b, request); err != nil {
 			return err
 		}
-		admitted, err := worker.Admit(ctx, b, request)
-		if admitted.Operation.ID != "" && admitted.Task.Token == "" { // the operation exists, but isn't ours
-			if c.Ask && admitted.Operation.Status == pawl.StatusSucceeded {
-				defer display.Errorf("pawl: to run it again as a separate action, pass a new ID with --grant\n")
+		response, err := worker.Admit(ctx, b, request)
+		if response.Operation.ID != "" && response.Task.Token == "" { // the operation exists, but isn't ours
+			if c.Ask && response.Operation.Status == pawl.StatusSucceeded {
+				defer display.Eprintf("pawl: to run it again as a separate action, pass a new ID with --grant\n")
 			}
-			return reportEarlierRun(newTaskView(admitted))
+			return reportEarlierRun(newTaskView(response))
 		}
 		if c.Ask {
 			err = rules.KeepUncertain(err) // [C2] the approved request can still run, so don't imply that it never will
@@ -111,7 +111,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 			return err
 		}
 		// Compare the command with the approved one again, because awaitApproval can miss the approval request.
-		if err := c.recheckAdmittedTask(ctx, b, admitted, request.Caller); err != nil {
+		if err := c.recheckAdmittedTask(ctx, b, response, request.Caller); err != nil {
 			return err
 		}
 		// From here on, forward signals to the command. main's handler would exit on the second signal, and lose the
@@ -123,8 +123,8 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 			signal.Notify(signals, syscall.SIGHUP)
 		}
-		x := execution{task: newTaskView(admitted), command: command, signals: signals, timeout: c.Timeout}
-		return x.perform(ctx, worker.Owner{Backend: b, Task: admitted})
+		x := execution{task: newTaskView(response), command: command, signals: signals, timeout: c.Timeout}
+		return x.perform(ctx, worker.Owner{Backend: b, Task: response})
 	})
 }
 
@@ -164,8 +164,10 @@ func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Re
 
 // expectsRejection reports whether the server is known to reject the approval request: its ID is invalid or belongs to
 // another action, or its kind has no rule.
-func (c *runCommand) expectsRejection(ctx context.Context, b backend, by *api.Caller, kind api.KindSettings) bool {
-	review, err := b.Review(ctx, c.Grant, by)
+func (c *runCommand) expectsRejection(
+	ctx context.Context, b backend, requester *api.Caller, kind api.KindSettings,
+) bool {
+	review, err := b.Review(ctx, c.Grant, requester)
 	if err != nil {
 		return !kind.HasRule || spelling.DescribeNonNormalized(c.Grant) != ""
 	}
@@ -187,7 +189,7 @@ func surviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIP
 func reportEarlierRun(t taskView) error {
 	switch t.Status {
 	case pawl.StatusSucceeded:
-		display.Errorf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
+		display.Eprintf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
 	case pawl.StatusAdmitted:
 		if t.Reason != "" { // the earlier run reported "not sent"; a new call permit clears Reason
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; "+

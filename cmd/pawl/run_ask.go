@@ -61,7 +61,7 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 	if !display.IsSafeToPaste(id) { // prevent shell injection when the approver pastes the suggested command
 		id = review.OperationID
 	}
-	display.Errorf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
+	display.Eprintf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
 	if c.Wait < 0 {
 		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must not be negative", c.Wait))
 	}

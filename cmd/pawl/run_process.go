@@ -102,7 +102,7 @@ func (x *execution) waitForExit(tree *program.Tree) error {
 			tree.Signal(s)
 			interrupted = true
 		case <-timeout:
-			display.Errorf("pawl: the command took longer than --timeout %v, so Pawl stops it\n", x.timeout)
+			display.Eprintf("pawl: the command took longer than --timeout %v, so Pawl stops it\n", x.timeout)
 			tree.Signal(syscall.SIGTERM)
 			gracePeriod = time.After(killGracePeriod)
 		case <-gracePeriod:
@@ -231,7 +231,7 @@ func retryUntilSignal[T any](signals <-chan T) func(api.Outcome, error) bool {
 			state = "this process hasn't started the action"
 		}
 		delay := backoff.Next()
-		display.Errorf("pawl: %v; %s; trying again in %v\n", err, state, delay)
+		display.Eprintf("pawl: %v; %s; trying again in %v\n", err, state, delay)
 		select {
 		case <-time.After(delay):
 		case <-signals:

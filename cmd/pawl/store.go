@@ -22,7 +22,7 @@ type storeFlags struct {
 	Config string `env:"PAWL_CONFIG" placeholder:"FILE" help:"The configuration file for pawl serve. Other commands read the store's location from it."`
 	Dev    bool   `help:"Use the development store in your user data directory. A command that starts an action creates it."`
 
-	startsAction bool // set by the commands that may create the development store
+	mayCreateDevStore bool // set by the commands that start an action
 }
 
 func (f storeFlags) usesDevStore() bool { return f.Dev && f.Store == "" }
@@ -76,7 +76,7 @@ func (f storeFlags) loadConfigOrDefault() (c config.Config, err error) {
 // action creates the development store. A typo can't select that store, because its path is fixed.
 func (f storeFlags) opener() (func(context.Context, func(driver.Store) error) error, error) {
 	a, err := f.address()
-	if f.startsAction && f.usesDevStore() {
+	if f.mayCreateDevStore && f.usesDevStore() {
 		return a.Create, err
 	}
 	return a.With, err

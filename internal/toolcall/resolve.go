@@ -178,7 +178,7 @@ func (h *Holder) submitRequest(ctx context.Context, a action, ask api.Ask) (appr
 	if err == nil && inProgress(r) {
 		return approvals.Review{}, rules.KeepUncertain(askErr)
 	}
-	if err == nil {
+	if err == nil { // the request has ended, so this takes nothing over, and only checks that its operation exists
 		_, err = h.backend.ResumeTask(ctx, r.OperationID, a.from)
 	}
 	if rules.IsVerdict(err) { // no operation records a denial, so a rule rejected the request

@@ -44,7 +44,7 @@ r.created_at, r.id, r.issuer, r.tenant, r.kind, array_position($3::text[], r.det
    AND @match_filter AND @details_json = ANY ($3::text[])
  LIMIT $6::integer
 
--- name: scan_end_requests
+-- name: find_scan_cutoff_requests
 -- Returns the timestamp at which a scan of requests stops. Among the requests from time $1 until before time
 -- $2, it skips the $3 newest, and returns the time of the next one, or null.
 SELECT (SELECT r.asked_at
@@ -83,8 +83,8 @@ SELECT @found_operation
   FROM pawl.operations AS r
  WHERE r.status < 50 AND @match_filter AND r.details = ANY ($3::text[])
 
--- name: scan_end_operations
--- Like "scan_end_requests", for operations.
+-- name: find_scan_cutoff_operations
+-- Like "find_scan_cutoff_requests", for operations.
 SELECT (SELECT r.created_at
           FROM pawl.operations AS r
          WHERE r.created_at > '-infinity'

@@ -3,6 +3,7 @@
 
 -- name: match_requests
 -- The requests with one of the tenants ?1, the kinds ?2, and the details ?3, from the time ?4 until before ?5.
+-- The subquery returns the position of the request's details in the JSON array ?3, which json_each calls "key".
 SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind,
        (SELECT min(key) FROM json_each(?3) WHERE value = r.record ->> '$.Intent.Details'),
        coalesce(o.status, 0), o.settled_at, coalesce(o.settled_by, '')
@@ -26,8 +27,9 @@ WHERE i.hash IN (SELECT value FROM json_each(?6)) AND i.asked_at >= ?4 AND i.ask
   AND r.record ->> '$.Intent.Details' IN (SELECT value FROM json_each(?3))
 LIMIT ?7
 
--- name: scan_end_requests
--- The time of the request that follows the ?3 newest ones from the time ?1 until before ?2.
+-- name: find_scan_cutoff_requests
+-- The time at which a scan of a limited size stops: that of the request that follows the ?3 newest ones
+-- from the time ?1 until before ?2.
 SELECT asked_at FROM pawl_requests INDEXED BY pawl_requests_listed
 WHERE asked_at >= ?1 AND asked_at < ?2
 ORDER BY asked_at DESC
@@ -64,8 +66,8 @@ WHERE settled_at IS NULL AND status < 50
   AND tenant IN (SELECT value FROM json_each(?1))
   AND kind IN (SELECT value FROM json_each(?2))
 
--- name: scan_end_operations
--- Like "scan_end_requests", for operations.
+-- name: find_scan_cutoff_operations
+-- Like "find_scan_cutoff_requests", for operations.
 SELECT created_at FROM pawl_operations INDEXED BY pawl_operations_listed
 WHERE created_at >= ?1 AND created_at < ?2
 ORDER BY created_at DESC

@@ -111,8 +111,8 @@ func TestCase_CB5_CB6_CB12_InvalidRequestsDontReachTheStore(t *testing.T) {
 	})
 }
 
-func TestCase_CB8_TheDeadlineIsStrict(t *testing.T) { // [A4]
-	for age, want := range map[time.Duration]driver.Class{
+func TestCase_CB8_GrantIsRejectedOnceTheLeewayEnds(t *testing.T) { // [A4]
+	for pastExpiry, want := range map[time.Duration]driver.Class{ // AdmissionLeeway is five seconds
 		4 * time.Second: "",
 		5 * time.Second: pawl.ErrExpired,
 		6 * time.Second: pawl.ErrExpired,
@@ -122,9 +122,9 @@ func TestCase_CB8_TheDeadlineIsStrict(t *testing.T) { // [A4]
 			r := pawl.Request{
 				Under: w.sign(func(g *driver.SignedGrant) { g.ExpiresAt = g.IssuedAt.Add(time.Minute) }), Caller: ana,
 			}
-			time.Sleep(time.Minute + age)
+			time.Sleep(time.Minute + pastExpiry)
 			if _, err := p.Execute(w.Context(), r); driver.ClassOf(err) != want {
-				w.Errorf("%v after the expiry: %v, want %q", age, err, want)
+				w.Errorf("%v after the expiry: %v, want %q", pastExpiry, err, want)
 			}
 		})
 	}
@@ -237,9 +237,9 @@ func TestPermanentReadErrorIsNotRetryable(t *testing.T) {
 		w.wrap = func(l *storeConn) driver.Store { return replacedStore{l} }
 		p := w.start()
 		for name, r := range map[string]pawl.Request{
-			"under a grant":     granted,
-			"without the grant": {Under: pawl.Grant{ID: "missing"}, Caller: ana, Intent: credit250},
-			"an unclean key":    keyRequest("order-17 "),
+			"under a grant":        granted,
+			"without the grant":    {Under: pawl.Grant{ID: "missing"}, Caller: ana, Intent: credit250},
+			"a non-normalized key": keyRequest("order-17 "),
 		} {
 			_, err := p.Execute(w.Context(), r)
 			w.wantErr(name, err, pawl.ErrMisconfigured)

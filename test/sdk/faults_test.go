@@ -25,14 +25,14 @@ func lostMessageScenarios() (rows []scenario) {
 		setup setup
 		steps []string
 	}{
-		{"with a find", setup{find: true}, []string{"approvals", "tasks", "report"}},
+		{"with a find", setup{hasLookup: true}, []string{"approvals", "tasks", "report"}},
 		{"without a find", setup{}, []string{"approvals", "tasks", "confirm", "report"}},
-		{"in a worker", setup{worker: true}, []string{"recover", "confirm", "report"}},
+		{"in a worker", setup{startWorker: true}, []string{"recover", "confirm", "report"}},
 	} {
 		begin := func(w *fixture, prepare func()) *app {
-			a := w.openApproved(setup{find: flow.setup.find})
+			a := w.openApproved(setup{hasLookup: flow.setup.hasLookup})
 			prepare()
-			if flow.setup.worker {
+			if flow.setup.startWorker {
 				a.do(command{Do: "worker"})
 			} else {
 				w.want(a.ask(), "done")
@@ -67,13 +67,13 @@ func lostMessageScenarios() (rows []scenario) {
 func slowNetwork() []scenario {
 	return []scenario{
 		{name: "a task's response is cut off", play: func(w *fixture) {
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.proxy.injectFirst(1, "tasks", cutResponse)
 			w.want(a.ask(), "done")
 			w.wantSuccess(a)
 		}},
 		{name: "a lost task is reclaimed from an overloaded server", play: func(w *fixture) { // [G2, G3]
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			var admissions, reclaims atomic.Int32
 			w.proxy.set(func(x *exchange) *response {
 				switch {
@@ -91,7 +91,7 @@ func slowNetwork() []scenario {
 			w.wantOutcome("succeeded", 1)
 		}},
 		{name: "a lost task is reclaimed after its caller gave up", play: func(w *fixture) { // [G3]
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.cutAfterAdmission()
 			w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
 			w.proxy.clearFault()
@@ -101,17 +101,17 @@ func slowNetwork() []scenario {
 		{
 			name: "a worker waits until its own process was heard", kind: kindConfig{shortLease: true},
 			play: func(w *fixture) {
-				a := w.openApproved(setup{find: true})
+				a := w.openApproved(setup{hasLookup: true})
 				w.cutAfterAdmission()
 				a.do(command{Do: "worker"})
 				w.want(a.begin(command{Do: "ask"}).result(), "Unavailable")
-				w.pause(4 * time.Second) // the lease ends
+				w.sleep(4 * time.Second) // the lease ends
 				w.proxy.set(func(x *exchange) *response {
 					if x.step == "reclaim" || x.outcome == "not_sent" {
-						w.pause(3 * time.Second) // the worker has its turn
+						w.sleep(3 * time.Second) // the worker has its turn
 					}
 					if len(w.provider.callsOf("find")) > 0 {
-						w.provider.violate("false doubt: the worker took over from its own process")
+						w.provider.violate("an unnecessary escalation: the worker took over from its own process")
 					}
 					return x.forward()
 				})
@@ -119,7 +119,7 @@ func slowNetwork() []scenario {
 			},
 		},
 		{name: "a late permission is confirmed", play: func(w *fixture) { // [G1]
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.proxy.injectFirst(1, "tasks", delayPermit)
 			w.want(a.ask(), "done")
 			w.wantSuccess(a)
@@ -237,7 +237,7 @@ func (w *fixture) cutAfterAdmission() {
 
 func crashes() []scenario {
 	killedInTheCall := func(w *fixture, s setup) *app {
-		a := w.openApproved(setup{find: s.find, ownProcess: true})
+		a := w.openApproved(setup{hasLookup: s.hasLookup, ownProcess: true})
 		awaitCall, _ := w.provider.refundSlowly()
 		a.begin(command{Do: "ask"})
 		awaitCall()
@@ -248,7 +248,7 @@ func crashes() []scenario {
 		{
 			name: "the program is killed in the call, with a find", kind: kindConfig{shortLease: true},
 			play: func(w *fixture) {
-				a := killedInTheCall(w, setup{find: true})
+				a := killedInTheCall(w, setup{hasLookup: true})
 				w.want(a.do(command{Do: "ask"}), "unknown")
 				a.do(command{Do: "worker"})
 				w.wantSuccess(a)
@@ -257,7 +257,7 @@ func crashes() []scenario {
 		{
 			name: "the program is killed in the call, without a find", kind: kindConfig{shortLease: true},
 			play: func(w *fixture) {
-				a := killedInTheCall(w, setup{worker: true})
+				a := killedInTheCall(w, setup{startWorker: true})
 				w.wantOutcome("needs_reconciliation", 1)
 				w.want(a.do(command{Do: "ask"}), "unknown")
 			},
@@ -287,7 +287,7 @@ func crashes() []scenario {
 					}
 					return x.forward()
 				})
-				w.wantSuccess(w.open(setup{worker: true}))
+				w.wantSuccess(w.open(setup{startWorker: true}))
 			},
 		},
 		{name: "the server is killed in the call", ownServer: true, play: func(w *fixture) {
@@ -302,7 +302,7 @@ func crashes() []scenario {
 			w.wantSuccess(a) // without a find and a worker
 		}},
 		{name: "the server is killed after the admission", ownServer: true, play: func(w *fixture) {
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.proxy.injectFirst(1, "tasks", func(x *exchange) *response {
 				defer w.server.kill()
 				return w.forwardUntilAccepted(x)

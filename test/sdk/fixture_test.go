@@ -19,16 +19,17 @@ import (
 
 // fixture is one scenario in one language. It has its own kind, user, proxy, and provider.
 type fixture struct {
-	ctx         context.Context
-	language    language
-	shared      *program
-	server      *server
-	http        *http.Client
-	kind        string
-	tenant      string
-	stepTimeout time.Duration
+	ctx           context.Context
+	language      language
+	sharedProgram *program // the client process that all scenarios of this language use
+	server        *server
+	http          *http.Client
+	kind          string
+	tenant        string
+	stepTimeout   time.Duration
 
-	// endsWithin, if set, is a shorter timeout for the operation to end, which may never happen with a mutant.
+	// endsWithin, if set, replaces stepTimeout once the scenario waits for the operation to end, which may never
+	// happen with a mutant.
 	endsWithin time.Duration
 
 	proxy    *proxy
@@ -56,7 +57,7 @@ func (w *fixture) check(err error) {
 }
 
 // play runs a scenario, and returns what went wrong.
-func (w *fixture) play(situation func(*fixture)) (failed scenarioFailure) {
+func (w *fixture) play(scenario func(*fixture)) (failed scenarioFailure) {
 	var cancel context.CancelFunc
 	w.ctx, cancel = context.WithCancel(w.ctx)
 	w.change = make(chan struct{})
@@ -77,9 +78,9 @@ func (w *fixture) play(situation func(*fixture)) (failed scenarioFailure) {
 			panic(r)
 		}
 	}()
-	situation(w)
+	scenario(w)
 	for _, a := range w.apps {
-		if a.program == w.shared {
+		if a.program == w.sharedProgram {
 			a.do(command{Do: "close"}) // a second action would have started by now
 		}
 	}
@@ -141,8 +142,8 @@ func (w *fixture) waitUntil(what string, holds func() bool) {
 	}
 }
 
-// pause lets a fault last.
-func (w *fixture) pause(d time.Duration) {
+// sleep waits for d, or until the scenario ends.
+func (w *fixture) sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-w.ctx.Done():
@@ -151,9 +152,11 @@ func (w *fixture) pause(d time.Duration) {
 
 // setup is how a program uses its client.
 type setup struct {
-	find, idempotent, worker bool
-	ownProcess               bool   // in a process of its own
-	token                    string // the default is appToken
+	hasLookup            bool // the action has a find function
+	providerDeduplicates bool // the action declares that its provider deduplicates by idempotency key
+	startWorker          bool
+	ownProcess           bool   // in a process of its own
+	token                string // the default is appToken
 }
 
 // app is one client in a program.
@@ -164,7 +167,7 @@ type app struct {
 }
 
 func (w *fixture) open(s setup) *app {
-	a := &app{fixture: w, program: w.shared, name: fmt.Sprintf("%s/%d", w.kind, len(w.apps))}
+	a := &app{fixture: w, program: w.sharedProgram, name: fmt.Sprintf("%s/%d", w.kind, len(w.apps))}
 	if s.ownProcess {
 		var err error
 		a.program, err = start(w.ctx, w.language)
@@ -172,8 +175,8 @@ func (w *fixture) open(s setup) *app {
 		w.programs = append(w.programs, a.program)
 	}
 	w.apps = append(w.apps, a)
-	a.register(command{Kinds: []string{w.kind}, Token: s.token, Find: s.find, Idempotent: s.idempotent})
-	if s.worker {
+	a.register(command{Kinds: []string{w.kind}, Token: s.token, Find: s.hasLookup, Idempotent: s.providerDeduplicates})
+	if s.startWorker {
 		a.do(command{Do: "worker"})
 	}
 	return a
@@ -197,8 +200,9 @@ func (a *app) register(c command) {
 
 func (w *fixture) user() string { return "alice of " + w.kind }
 
-// id is the ID of an order's refund. It has characters that a path must escape.
-func (w *fixture) id(order string) string { return w.kind + "/../é?" + order }
+// requestID returns the ID of the approval request for an order's refund. It has characters that a path must
+// escape.
+func (w *fixture) requestID(order string) string { return w.kind + "/../é?" + order }
 
 // call is a command whose result hasn't been read yet.
 type call struct {
@@ -212,7 +216,7 @@ func (a *app) begin(c command) call {
 	w := a.fixture
 	order := cmp.Or(c.ID, "17")
 	c.Client = a.name
-	c.ID = w.id(order)
+	c.ID = w.requestID(order)
 	c.Kind = cmp.Or(c.Kind, w.kind)
 	c.User = cmp.Or(c.User, w.user())
 	c.Tenant = cmp.Or(c.Tenant, w.tenant)
@@ -248,7 +252,7 @@ func (a *app) do(c command) message {
 	}
 }
 
-// ask asks, and waits for an action that runs in the background.
+// ask requests approval, and waits for an action that runs in the background.
 func (a *app) ask() message { return a.do(command{Do: "ask", Wait: 100}) }
 
 // want fails unless a result has one of these statuses or errors.
@@ -271,7 +275,7 @@ func (w *fixture) adminClient() *remote.Client {
 func (w *fixture) answer(by, order string, approve bool) (err error) {
 	lead := api.FromCaller(pawl.Caller{Principal: by, Tenant: w.tenant, Scopes: []string{"lead"}})
 	for limit := time.Now().Add(w.stepTimeout); time.Now().Before(limit); {
-		review, reviewErr := w.adminClient().Review(w.ctx, w.id(order), lead.Caller)
+		review, reviewErr := w.adminClient().Review(w.ctx, w.requestID(order), lead.Caller)
 		if err = reviewErr; err == nil {
 			_, err = w.adminClient().Answer(w.ctx, api.Answer{
 				Seen: cmp.Or(review.Seen, review.OperationID), Approve: &approve, Why: "checked", From: lead,
@@ -290,8 +294,8 @@ func (w *fixture) answer(by, order string, approve bool) (err error) {
 // openApproved returns a client whose request for order 17 is approved but hasn't started. Its worker, if any, starts
 // after the approval.
 func (w *fixture) openApproved(s setup) *app {
-	worker := s.worker
-	s.worker = false
+	worker := s.startWorker
+	s.startWorker = false
 	a := w.open(s)
 	w.want(a.do(command{Do: "ask"}), "waiting")
 	w.check(w.answer("bob", "17", true))
@@ -317,10 +321,10 @@ func (w *fixture) wantOutcome(status string, actions int) admin.Operation {
 	if w.endsWithin > 0 {
 		w.stepTimeout = w.endsWithin
 	}
-	read := int64(-1)
+	writesAtLastFetch := int64(-1)
 	w.waitUntil("the operation ends", func() bool {
-		if writes := w.proxy.writes.Load(); writes > read {
-			read = writes
+		if writes := w.proxy.writes.Load(); writes > writesAtLastFetch {
+			writesAtLastFetch = writes
 			op = w.operation()
 		}
 		return !slices.Contains([]string{"", "admitted", "unknown"}, op.Status)
@@ -330,9 +334,9 @@ func (w *fixture) wantOutcome(status string, actions int) admin.Operation {
 	switch {
 	case op.Status == status && made == actions:
 	case op.Status == "needs_reconciliation" && len(w.provider.callsOf("perform")) == 0:
-		w.failf("false doubt: a person must decide, and no call has left: %s", op.Reason)
+		w.failf("an unnecessary escalation: the provider received no call: %s", op.Reason)
 	case op.Status == "needs_reconciliation" && status != op.Status:
-		w.failf("a lost outcome: a person must decide: %s", op.Reason)
+		w.failf("a lost outcome: the operation was escalated: %s", op.Reason)
 	default:
 		w.failf("a wrong outcome: the operation is %s after %d actions, and must be %s after %d: %s",
 			op.Status, made, status, actions, op.Reason)

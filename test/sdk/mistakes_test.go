@@ -132,7 +132,7 @@ func mutants() []mutant {
 		{
 			name:        "its worker takes over from its own process",
 			row:         "a worker waits until its own process was heard",
-			wantFailure: "false doubt",
+			wantFailure: "an unnecessary escalation",
 			patches: []patch{
 				{pythonAsync, "_recovery.py", "self._session.is_recovery_held()", "False"},
 				{typescript, "recovery.js", "this.#session.isRecoveryHeld()", "false"},

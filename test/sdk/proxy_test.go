@@ -197,7 +197,7 @@ func delayPermit(x *exchange) *response {
 	r := x.forward()
 	if lasts := r.permitLifetime(); lasts > 0 {
 		x.proxy.fixture.provider.forbid("with a permission that had run out")
-		x.proxy.fixture.pause(lasts + 100*time.Millisecond)
+		x.proxy.fixture.sleep(lasts + 100*time.Millisecond)
 	}
 	return r
 }

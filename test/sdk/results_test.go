@@ -25,7 +25,7 @@ func results() []scenario {
 		}},
 		{name: "the reason of a revocation", play: func(w *fixture) {
 			a := w.openApproved(setup{})
-			grant, operator := api.Under{"grant": w.id("17")}, api.FromCaller(pawl.Caller{Principal: "olga"})
+			grant, operator := api.Under{"grant": w.requestID("17")}, api.FromCaller(pawl.Caller{Principal: "olga"})
 			w.check(w.adminClient().Revoke(w.ctx, api.Revocation{Under: grant, Reason: "fraud", From: operator}))
 			a.wantReason("revoked", "", "ask", "status")
 		}},
@@ -35,19 +35,19 @@ func results() []scenario {
 		}},
 		{name: "the reason of an escalation", play: func(w *fixture) {
 			w.provider.stubCalls("perform", w.provider.refundThen(command{Do: "fail", Reason: "reset"}))
-			a := w.openApproved(setup{worker: true})
+			a := w.openApproved(setup{startWorker: true})
 			w.wantOutcome("needs_reconciliation", 1)
 			a.wantReason("needs_reconciliation", "bob", "ask", "status")
 		}},
 		{name: "a worker's call is running, and has the request ID", play: func(w *fixture) {
 			awaitCall, release := w.provider.refundSlowly()
-			a := w.openApproved(setup{worker: true})
+			a := w.openApproved(setup{startWorker: true})
 			awaitCall()
 			a.wantReason("running", "bob", "ask", "status")
 			release()
 			w.wantSuccess(a)
 			a.wantReason("", "bob", "ask", "status")
-			if got := w.provider.callsOf("perform")[0].RequestID; got != w.id("17") {
+			if got := w.provider.callsOf("perform")[0].RequestID; got != w.requestID("17") {
 				w.failf("the function got the request ID %q", got)
 			}
 		}},
@@ -69,7 +69,7 @@ func refundStatuses() []scenario {
 		// [G7]
 		{name: "a pending refund is never called again", kind: kindConfig{idempotent: true}, play: func(w *fixture) {
 			w.provider.stubCalls("find", fixedReply(command{Do: "return"}), fixedReply(pending))
-			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true},
+			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true},
 				w.provider.refundThen(pending)))
 		}},
 		{name: "a pending refund without find awaits its webhook", play: func(w *fixture) {
@@ -83,22 +83,22 @@ func refundStatuses() []scenario {
 		}},
 		{name: "a bare refund that is pending or failed isn't done", play: func(w *fixture) {
 			w.provider.stubCalls("find", fixedReply(bare("PENDING")), fixedReply(bare("canceled")))
-			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true}, w.provider.refundThen(bare("failed"))))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, w.provider.refundThen(bare("failed"))))
 		}},
 		{
 			name: "a bare pending refund is never called again", kind: kindConfig{idempotent: true},
 			play: func(w *fixture) {
 				w.provider.stubCalls("find", fixedReply(command{Do: "return"}))
 				call := w.provider.refundThen(bare("pending"))
-				w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, call))
+				w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true}, call))
 			},
 		},
 		{name: "an error that is returned instead of raised isn't a success", play: func(w *fixture) {
 			call := w.provider.refundThen(command{Do: "return a refusal"})
-			w.wantSuccess(w.startWithUnknownOutcome(setup{find: true}, call))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, call))
 		}},
 		{name: "a returned refund is visible", play: func(w *fixture) {
-			a := w.openApproved(setup{worker: true})
+			a := w.openApproved(setup{startWorker: true})
 			op := w.wantOutcome("succeeded", 1)
 			shop, err := remote.New(w.server.url(), appToken, nil, nil)
 			w.check(err)

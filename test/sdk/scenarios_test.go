@@ -40,7 +40,7 @@ func scenarios() []scenario {
 func requests() []scenario {
 	return []scenario{
 		{name: "a request waits, and runs once after its yes", play: func(w *fixture) {
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.want(a.do(command{Do: "status"}), "waiting")
 			if len(w.provider.callsOf("perform")) > 0 {
 				w.failf("the action ran before it was asked for again")
@@ -112,7 +112,7 @@ func requests() []scenario {
 			}
 		}},
 		{name: "a denial", play: func(w *fixture) {
-			a := w.open(setup{find: true, worker: true})
+			a := w.open(setup{hasLookup: true, startWorker: true})
 			w.want(a.do(command{Do: "ask"}), "waiting")
 			w.check(w.answer("bob", "17", false))
 			if m := w.want(a.ask(), "refused"); !strings.Contains(m.Text, "checked") {
@@ -180,7 +180,7 @@ func requests() []scenario {
 func callers() []scenario {
 	return []scenario{
 		{name: "a race over two processes", play: func(w *fixture) {
-			apps := []*app{w.openApproved(setup{find: true}), w.open(setup{ownProcess: true})}
+			apps := []*app{w.openApproved(setup{hasLookup: true}), w.open(setup{ownProcess: true})}
 			awaitCall, release := w.provider.refundSlowly()
 			var calls []call
 			for i := range 16 {
@@ -255,7 +255,7 @@ func callers() []scenario {
 func outcomes() []scenario {
 	return []scenario{
 		{name: "the provider refuses", play: func(w *fixture) {
-			a := w.openApproved(setup{find: true})
+			a := w.openApproved(setup{hasLookup: true})
 			w.provider.stubCalls("perform",
 				fixedReply(command{Do: "refuse", Reason: "closed\x00\uffff" + strings.Repeat("é", 2000)}))
 			for range 2 {
@@ -305,20 +305,20 @@ func outcomes() []scenario {
 		{
 			name: "an idempotent call is repeated with its key", kind: kindConfig{idempotent: true},
 			play: func(w *fixture) {
-				w.wantSuccess(w.startWithUnknownOutcome(setup{idempotent: true}, fixedReply(timeout())))
+				w.wantSuccess(w.startWithUnknownOutcome(setup{providerDeduplicates: true}, fixedReply(timeout())))
 				if calls := w.provider.callsOf("perform"); len(calls) != 2 || calls[0].Key != calls[1].Key {
 					w.failf("the calls were %+v", calls)
 				}
 			},
 		},
 		{name: "only the server's promise allows a second call", play: func(w *fixture) {
-			w.startWithUnknownOutcome(setup{idempotent: true}, w.provider.refundThen(timeout()))
+			w.startWithUnknownOutcome(setup{providerDeduplicates: true}, w.provider.refundThen(timeout()))
 			w.wantOutcome("needs_reconciliation", 1)
 		}},
 		{
 			name: "a refusal of the second call goes to a person", kind: kindConfig{idempotent: true},
 			play: func(w *fixture) {
-				a := w.startWithUnknownOutcome(setup{idempotent: true},
+				a := w.startWithUnknownOutcome(setup{providerDeduplicates: true},
 					w.provider.refundThen(timeout()), fixedReply(command{Do: "refuse", Reason: "no"}))
 				w.wantOutcome("needs_reconciliation", 1)
 				w.want(a.do(command{Do: "ask"}), "unknown")
@@ -350,7 +350,7 @@ func lookups() []scenario {
 			if actions > 0 {
 				first = w.provider.refundThen(timeout())
 			}
-			w.startWithUnknownOutcome(setup{find: true}, first)
+			w.startWithUnknownOutcome(setup{hasLookup: true}, first)
 			w.wantOutcome(status, actions)
 			if n := len(w.provider.callsOf("find")); n < len(answers) {
 				w.failf("a wrong outcome: the operation ended after %d of %d lookups", n, len(answers))
@@ -371,13 +371,14 @@ func lookups() []scenario {
 		{
 			name: "find has nothing, and the call is idempotent", kind: kindConfig{idempotent: true},
 			play: func(w *fixture) {
-				w.wantSuccess(w.startWithUnknownOutcome(setup{find: true, idempotent: true}, fixedReply(timeout())))
+				idempotent := setup{hasLookup: true, providerDeduplicates: true}
+				w.wantSuccess(w.startWithUnknownOutcome(idempotent, fixedReply(timeout())))
 			},
 		},
 		{name: "lookups go on while a person decides", play: func(w *fixture) { // [G5]
 			a := w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
 			w.wantOutcome("needs_reconciliation", 1)
-			w.want(w.open(setup{find: true}).do(command{Do: "recover"}), "nothing")
+			w.want(w.open(setup{hasLookup: true}).do(command{Do: "recover"}), "nothing")
 			w.wantSuccess(a)
 		}},
 	}
@@ -386,7 +387,7 @@ func lookups() []scenario {
 func workers() []scenario {
 	return []scenario{
 		{name: "a worker starts what its asker left", play: func(w *fixture) {
-			w.wantSuccess(w.openApproved(setup{worker: true}))
+			w.wantSuccess(w.openApproved(setup{startWorker: true}))
 		}},
 		{name: "one pass finishes more actions than it has slots", play: func(w *fixture) {
 			a := w.open(setup{})
@@ -394,7 +395,7 @@ func workers() []scenario {
 				w.want(a.do(command{Do: "ask", ID: fmt.Sprint(i)}), "waiting")
 				w.check(w.answer("bob", fmt.Sprint(i), true))
 			}
-			w.pause(headStart)
+			w.sleep(headStart)
 			m := w.want(a.do(command{Do: "recover"}), "nothing")
 			n, reports := w.provider.refundCount(), w.proxy.count("report")
 			if n != 18 || reports < n || m.Value != nil && m.Value != 18.0 {
@@ -427,7 +428,7 @@ func workers() []scenario {
 			a.do(command{Do: "work"})
 			awaitCall()
 			w.check(a.process.Process.Signal(syscall.SIGTERM))
-			w.pause(signalDelay)
+			w.sleep(signalDelay)
 			release()
 			<-a.ended
 			if code, status := a.process.ProcessState.ExitCode(), w.operation().Status; code != 0 ||

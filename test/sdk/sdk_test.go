@@ -131,13 +131,13 @@ func (r *harness) start(t *testing.T, l language) *program {
 
 func (r *harness) newFixture(t *testing.T, l language, shared *program, row scenario, name string) *fixture {
 	w := &fixture{
-		ctx:         t.Context(),
-		language:    l,
-		shared:      shared,
-		server:      r.server,
-		http:        &http.Client{Transport: r.throttle},
-		kind:        name,
-		stepTimeout: 2 * time.Minute,
+		ctx:           t.Context(),
+		language:      l,
+		sharedProgram: shared,
+		server:        r.server,
+		http:          &http.Client{Transport: r.throttle},
+		kind:          name,
+		stepTimeout:   2 * time.Minute,
 	}
 	if row.ownServer {
 		w.http.Transport = r.throttle.Transport // its faults must not hold up the others

@@ -49,7 +49,7 @@ func (w *simulation) checkCallStart(ctx context.Context, o *order, p permit, det
 		slack = w.timings.ClockStepBound
 	}
 	timeout, _ := ctx.Deadline()
-	switch age := time.Since(p.at); {
+	switch age := time.Since(p.grantedAt); {
 	case op == nil || op.Standing < o.sentCalls: // [A3, O5]
 		w.violatef(o, "a call starts without its own permit")
 	case age > w.timings.CallWithin:

@@ -30,7 +30,7 @@ func (p *process) resolve(o *order) {
 	w.withLock(func() {
 		resolution.Succeeded = o.effects() > 0
 		resolution.MayStillRun = o.awaitsOperator() && !o.inFlight.isActive() &&
-			time.Since(o.lastPermit.at) > w.timings.CallWithin && (o.authority != byHTTPKey || w.healed.Load())
+			time.Since(o.lastPermit.grantedAt) > w.timings.CallWithin && (o.authority != byHTTPKey || w.healed.Load())
 	})
 	ctx := withCall(context.Background(), o)
 	_, err := admin.Resolve(ctx, faultyStore{Store: w.store, from: p}, op.ID.String(), resolution)

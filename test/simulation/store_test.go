@@ -120,10 +120,11 @@ func (l faultyStore) watchDecision(ctx context.Context, decide driver.Decision) 
 			_, _ = decide(op, now) // only the last result counts
 		}
 		c, err := decide(op, now)
-		confirms := c.Next.Permitted == c.Next.Fence && c.Next.Entries == op.Entries && c.Next.Status.Open()
-		adds := c.Next.Standing > op.Standing
-		if c.Write && (adds || confirms) {
-			l.observePermit(ctx, c.Next, adds)
+		// A change that keeps the owner's permit and logs nothing is a confirmation. A report would add a log entry.
+		confirmsPermit := c.Next.Permitted == c.Next.Fence && c.Next.Entries == op.Entries && c.Next.Status.Open()
+		addsPermit := c.Next.Standing > op.Standing
+		if c.Write && (addsPermit || confirmsPermit) {
+			l.observePermit(ctx, c.Next, addsPermit)
 		}
 		return c, err
 	}
@@ -218,7 +219,7 @@ func (l faultyStore) observeWrite(call string, id driver.OperationID) {
 type permit struct {
 	holder      *process
 	requestedAt time.Time
-	at          time.Time
+	grantedAt   time.Time // when the store added or confirmed it
 	leaseUntil  time.Time
 }
 
@@ -226,7 +227,7 @@ type permit struct {
 func (l faultyStore) observePermit(ctx context.Context, op driver.Operation, added bool) {
 	w := l.from.sim
 	o := w.byID[op.ID]
-	p := permit{holder: l.from, requestedAt: time.Now(), at: time.Now(), leaseUntil: op.LeaseUntil}
+	p := permit{holder: l.from, requestedAt: time.Now(), grantedAt: time.Now(), leaseUntil: op.LeaseUntil}
 	if sender, ok := ctx.Value(originKey{}).(origin); ok && sender.process.runsTasks {
 		p.holder, p.requestedAt = sender.process, sender.sentAt
 		o.unknownPermit = o.unknownPermit || sender.duplicate && added

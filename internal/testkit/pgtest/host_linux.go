@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// serverAccount returns the user and group to run servers as. other is false if that is the current user.
-// PostgreSQL refuses to run as root.
+// serverAccount returns another user and group to run servers as, because PostgreSQL refuses to run as root.
+// If other is false, servers run as the current user, and uid and gid have no meaning.
 func serverAccount() (uid, gid int, other bool) {
 	if os.Geteuid() != 0 {
 		return 0, 0, false
@@ -29,7 +29,7 @@ func serverAccount() (uid, gid int, other bool) {
 }
 
 // runAsServerUser makes a command run as the server's user, and in its own session, so that Ctrl-C doesn't
-// reach it.
+// reach it. It also replaces the command's environment.
 func runAsServerUser(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if uid, gid, other := serverAccount(); other {

@@ -2,7 +2,7 @@
 //
 // IDs, names, details, and reasons come from other users, and can contain characters that control a terminal, reorder
 // text, or are invisible. This package prints each of those as its code point, such as [U+202E]. That is the default:
-// [Table], [Printf], and [Errorf] escape every value. The exceptions are for output that programs read: [JSON], [Raw],
+// [Table], [Printf], and [Eprintf] escape every value. The exceptions are for output that programs read: [JSON], [Raw],
 // and a [Token].
 package display
 
@@ -22,13 +22,13 @@ type Token string
 // Printf prints a message to standard output. It escapes the arguments that are strings or errors.
 func Printf(format string, args ...any) { printEscaped(os.Stdout, format, args) }
 
-// Errorf is like [Printf], but prints to standard error.
-func Errorf(format string, args ...any) { printEscaped(os.Stderr, format, args) }
+// Eprintf is like [Printf], but prints to standard error.
+func Eprintf(format string, args ...any) { printEscaped(os.Stderr, format, args) }
 
 // Warn prints each warning on its own line of standard error.
 func Warn(warnings ...string) {
 	for _, warning := range warnings {
-		Errorf("pawl: warning: %s\n", warning)
+		Eprintf("pawl: warning: %s\n", warning)
 	}
 }
 

@@ -152,13 +152,13 @@ func NextSteps(unresolvedID, pendingID string) {
 	if unresolvedID == "" && pendingID == "" {
 		return
 	}
-	Errorf("\n")
+	Eprintf("\n")
 	if unresolvedID != "" {
-		Errorf("Check whether the call took effect. Then: pawl resolve %s succeeded --reason TEXT   "+
+		Eprintf("Check whether the call took effect. Then: pawl resolve %s succeeded --reason TEXT   "+
 			"(or failed --may-still-run)\n", unresolvedID)
 	}
 	if pendingID != "" {
-		Errorf("To decide:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
+		Eprintf("To decide:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
 	}
-	Errorf("In a browser:  pawl approvals --open\n")
+	Eprintf("In a browser:  pawl approvals --open\n")
 }

@@ -16,7 +16,7 @@ type providerError struct {
 	code           string // the provider's error code; stored in the reason, but not logged
 	retryAfter     time.Duration
 	pausesKind     bool // retryAfter applies to every operation of the kind
-	backsOff       bool // retryAfter is the file's pause
+	backsOff       bool // the provider gave no delay, so retryAfter is try_later.pause, which doubles if it recurs
 	badCredentials bool // requests will keep failing until an operator replaces a secret
 }
 

@@ -27,19 +27,19 @@ import (
 // A packageClient makes a day's refunds with the Python or TypeScript package, and an action from its example.
 type packageClient struct {
 	*stripeDay
-	usesSDK bool // the action is for Stripe, and not for the examples' own billing API
-	input   io.Writer
-	output  *bufio.Scanner
+	callsStripe bool // the action is for Stripe, and not for the examples' own billing API
+	input       io.Writer
+	output      *bufio.Scanner
 }
 
-func newPackageClient(d *stripeDay, language, action string) *packageClient {
+func newPackageClient(d *stripeDay, language, exampleModule string) *packageClient {
 	const kind, token = "refund.create", "the-token-of-the-shop-0123456789"
-	c := &packageClient{stripeDay: d, usesSDK: action == "stripe_refunds"}
-	program := c.command(language, action)
+	c := &packageClient{stripeDay: d, callsStripe: exampleModule == "stripe_refunds"}
+	program := c.command(language, exampleModule)
 
 	hook := explicitWebhook()
 	hook.Kind = kind
-	if !c.usesSDK {
+	if !c.callsStripe {
 		hook.Details["order"] = hook.Details["payment_intent"]
 		delete(hook.Details, "payment_intent")
 	}
@@ -71,8 +71,8 @@ func newPackageClient(d *stripeDay, language, action string) *packageClient {
 	return c
 }
 
-// command returns the program that runs an action of the language's example.
-func (c *packageClient) command(language, action string) *exec.Cmd {
+// command returns the program that runs the action in a module of the language's example.
+func (c *packageClient) command(language, exampleModule string) *exec.Cmd {
 	needtest.SecondTier(c.T, needtest.Languages)
 	root := must.Value(filepath.Abs("../../../.."))
 	tools := cmp.Or(os.Getenv("PAWL_CACHE"), root+"/.cache") + "/sdk"
@@ -81,7 +81,7 @@ func (c *packageClient) command(language, action string) *exec.Cmd {
 	}
 	if language == "Python" {
 		program := exec.CommandContext(c.Context(),
-			tools+"/python/bin/python", "-B", root+"/test/sdk/programs/day.py", action)
+			tools+"/python/bin/python", "-B", root+"/test/sdk/programs/day.py", exampleModule)
 		program.Env = []string{"PYTHONPATH=" + root + "/sdk/python:" + root + "/examples/fastapi"}
 		return program
 	}
@@ -89,7 +89,7 @@ func (c *packageClient) command(language, action string) *exec.Cmd {
 	build := exec.Command(tools+"/npm/node_modules/.bin/esbuild", root+"/test/sdk/programs/day.mjs",
 		"--bundle", "--platform=node", "--outfile="+bundle,
 		"--alias:pawl-client="+root+"/sdk/typescript/src/index.ts",
-		"--alias:example="+root+"/examples/express/"+action+".ts")
+		"--alias:example="+root+"/examples/express/"+exampleModule+".ts")
 	build.Env = []string{"PATH=" + tools + "/node/bin", "NODE_PATH=" + tools + "/npm/node_modules"}
 	if out, err := build.CombinedOutput(); err != nil {
 		c.Fatalf("%v: %s", err, out)
@@ -105,18 +105,18 @@ func (c *packageClient) send(command any) string {
 	return c.output.Text()
 }
 
-func (c *packageClient) refund(payment string) (status string, alert bool) {
+func (c *packageClient) refund(payment string) (status string, duplicateSuspected bool) {
 	var details any = json.RawMessage(refundDetails(payment))
-	if !c.usesSDK {
+	if !c.callsStripe {
 		details = object{"order": payment, "amount": "2500", "currency": "USD"}
 	}
-	status, marked, _ := strings.Cut(c.send(object{"id": payment, "details": details}), " ")
-	return status, marked == "true"
+	status, suspected, _ := strings.Cut(c.send(object{"id": payment, "details": details}), " ")
+	return status, suspected == "true"
 }
 
-func (c *packageClient) recoverAfter(d time.Duration) {
+func (c *packageClient) advanceClockAndRecover(d time.Duration) {
 	c.elapsedNanos.Add(int64(d))
-	c.send(nil)
+	c.send(nil) // makes the program run one pass of recovery
 }
 
 // serveBilling translates the examples' billing API to the mock's.

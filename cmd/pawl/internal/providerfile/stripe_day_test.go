@@ -110,19 +110,19 @@ func (d *stripeDay) setStatus(refund *stripeRefund, status string) {
 // A refundClient is one way to make refunds with Pawl.
 type refundClient interface {
 	// refund starts a payment's refund if it is new, and returns its state.
-	refund(payment string) (status string, alert bool)
-	recoverAfter(time.Duration)
+	refund(payment string) (status string, duplicateSuspected bool)
+	advanceClockAndRecover(time.Duration)
 }
 
 // A fileClient uses the shipped provider file.
 type fileClient struct{ *fixture }
 
-func (c fileClient) refund(payment string) (status string, alert bool) {
+func (c fileClient) refund(payment string) (status string, duplicateSuspected bool) {
 	op := c.execute(payment, refundDetails(payment))
 	return string(op.Status), op.DuplicateSuspected
 }
 
-func (c fileClient) recoverAfter(d time.Duration) { c.recoverIn(d) }
+func (c fileClient) advanceClockAndRecover(d time.Duration) { c.recoverIn(d) }
 
 func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
 	t.Run("provider file", func(t *testing.T) {
@@ -163,11 +163,11 @@ func (d *stripeDay) run(client refundClient, refunds int) map[string]int {
 			payments = append(payments, d.addPayment())
 			client.refund(payments[len(payments)-1])
 		}
-		client.recoverAfter(time.Minute)
+		client.advanceClockAndRecover(time.Minute)
 	}
-	client.recoverAfter(24 * time.Hour) // ends every call window
+	client.advanceClockAndRecover(24 * time.Hour) // ends every call window
 	for range 8 {
-		client.recoverAfter(5 * time.Minute)
+		client.advanceClockAndRecover(5 * time.Minute)
 	}
 
 	counts := map[string]int{}
