@@ -108,13 +108,13 @@ func ParseStatus(name string) (driver.Status, error) {
 			return s, nil
 		}
 	}
-	return 0, driver.Errorf(driver.ErrInvalid, "%q is not a status; use one of %v", name, all)
+	return 0, driver.Errorf(driver.ErrInvalid, "%s is not a status; use one of %v", Quoted(name), all)
 }
 
 // Quoted truncates and quotes untrusted input for an error message.
 func Quoted(s string) string {
-	if len(s) > 80 {
-		s = s[:80] + "…"
+	if start := fmt.Sprintf("%.80s", s); len(start) < len(s) {
+		s = start + "…"
 	}
 	return fmt.Sprintf("%q", s)
 }
@@ -124,7 +124,7 @@ func ParseID(s string) (driver.OperationID, error) {
 	id, err := uuid.Parse(s)
 	if err != nil {
 		return id, driver.Errorf(driver.ErrInvalid,
-			"%q is not an operation's ID; it must look like 01234567-89ab-4cde-8f01-23456789abcd", s)
+			"%s is not an operation's ID; it must look like 01234567-89ab-4cde-8f01-23456789abcd", Quoted(s))
 	}
 	return id, nil
 }
