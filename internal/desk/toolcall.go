@@ -83,11 +83,13 @@ func (d *Desk) Annotate(ctx context.Context, user User, input Request, a Annotat
 // because a client that times out every minute would fill the log and trigger a notification each time.
 func (d *Desk) markCanceled(known driver.Known, exited bool) driver.Step {
 	req := *known.Request
-	marked := !req.ExitedAt.IsZero() || !exited && !req.CanceledAt.IsZero()
-	if marked || rules.RequestStatus(known) != rules.RequestWaiting {
+	alreadyRecorded := !req.ExitedAt.IsZero() || !exited && !req.CanceledAt.IsZero()
+	if alreadyRecorded || rules.RequestStatus(known) != rules.RequestWaiting {
 		return driver.Step{}
 	}
-	req.CanceledAt = known.Now // older versions show only this mark
+	if req.CanceledAt.IsZero() { // also after an exit, because older versions show only this mark
+		req.CanceledAt = known.Now
+	}
 	if exited {
 		req.ExitedAt = known.Now
 	}

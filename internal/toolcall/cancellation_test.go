@@ -147,3 +147,18 @@ func TestApproverSeesTheAgentAndItsExit(t *testing.T) {
 		w.equal("unmarked after a retry", w.review(id).ExitedAt.IsZero(), true)
 	})
 }
+
+func TestExitKeepsTheTimeOfAnEarlierCancellation(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		ctx, cancel := context.WithCancel(w.Context())
+		time.AfterFunc(w.options.Wait/2, cancel)
+		id := w.send(ctx, Call{Params: paramsOf("write", writeA), Session: 1}).id
+		w.advanceTime(time.Minute)
+		canceledAt := w.review(id).CanceledAt
+		w.equal("unmarked after the cancellation", canceledAt.IsZero(), false)
+
+		w.holder.Disconnected(1)
+		w.equal("the exit follows the cancellation", w.review(id).ExitedAt.After(canceledAt), true)
+		w.equal("the time of the cancellation", w.review(id).CanceledAt, canceledAt)
+	})
+}
