@@ -64,7 +64,7 @@ func newUserClaims(credential service.Credential, expiry time.Time, givesRole fu
 // permissions affect existing sessions.
 func (p *identityProvider) rebuildCredential(user userClaims) (service.Credential, error) {
 	if now() >= user.Until {
-		return service.Credential{}, rejected("the ID token has expired")
+		return service.Credential{}, errRefused("the ID token has expired")
 	}
 	groups := []any{}
 	for _, group := range user.Groups {

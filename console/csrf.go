@@ -35,7 +35,7 @@ func (v *pageContext) acceptForm(handle pageHandler) error {
 	if authentic && v.saveDraft() {
 		return v.redirect(v.Here())
 	}
-	return rejected("this form has expired or was shown to another user, " +
+	return errRefused("this form has expired or was shown to another user, " +
 		"so nothing was recorded; open the page again")
 }
 

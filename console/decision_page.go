@@ -119,9 +119,9 @@ func submitDecision(v *pageContext) error {
 	retracts := seen == id && decision == "deny"
 	switch {
 	case decision != "approve" && decision != "deny", !retracts && !strings.HasPrefix(seen, id+"."):
-		return v.redisplayForm(serveRequest, invalid("use one of the buttons of this page"))
+		return v.redisplayForm(serveRequest, errInvalid("use one of the buttons of this page"))
 	case v.MustConfirm() && !retracts && v.Value("read") != "yes":
-		return v.redisplayForm(serveRequest, invalid("confirm that you have read this request"))
+		return v.redisplayForm(serveRequest, errInvalid("confirm that you have read this request"))
 	}
 	next := ""
 	if !retracts {
@@ -134,7 +134,7 @@ func submitDecision(v *pageContext) error {
 		Seen: seen, Approve: new(decision == "approve"), Why: v.Value("reason"),
 	})
 	if driver.ReasonOf(err) == access.ReasonSameAction {
-		err = rejected("the duplicate warning changed while your page was open; read it, and then decide")
+		err = errRefused("the duplicate warning changed while your page was open; read it, and then decide")
 	}
 	if err != nil {
 		return v.handleRejectedDecision(err)

@@ -31,7 +31,7 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 	}
 	for name := range values {
 		if api.CheckSingleValue(values, name) != nil { // the list would ignore all but the first
-			return q, invalid("each filter can have only one value")
+			return q, errInvalid("each filter can have only one value")
 		}
 	}
 	q = access.Query{
@@ -41,9 +41,9 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 	}
 	switch {
 	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxSearchBytes:
-		return q, invalid("a search or a filter can have at most %d bytes", maxSearchBytes)
+		return q, errInvalid("a search or a filter can have at most %d bytes", maxSearchBytes)
 	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
-		return q, invalid("this link to a later page has expired; start at the first page")
+		return q, errInvalid("this link to a later page has expired; start at the first page")
 	}
 	q.Since, err = v.parseTime("from", 0)
 	if err != nil {
@@ -64,7 +64,7 @@ func (v *pageContext) parseTime(name string, days int) (time.Time, error) {
 		t, err = time.Parse(time.RFC3339, v.Value(name))
 	}
 	if err != nil || t.Year() < 1970 {
-		return t, invalid("a date must have the form 2026-03-31, and can't be before 1970")
+		return t, errInvalid("a date must have the form 2026-03-31, and can't be before 1970")
 	}
 	return t.AddDate(0, 0, days), nil
 }
@@ -75,7 +75,7 @@ func (v *pageContext) checkTab(tabs []tab) error {
 	case slices.ContainsFunc(tabs, func(t tab) bool { return t.View == v.Value("view") }):
 		return nil
 	case v.Value("status") != "":
-		return invalid("this list has no such status; use a status of the HTTP API, such as succeeded")
+		return errInvalid("this list has no such status; use a status of the HTTP API, such as succeeded")
 	}
 	return driver.ErrNotFound
 }

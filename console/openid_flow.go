@@ -105,7 +105,7 @@ func handleOpenIDCallback(v *pageContext) error {
 			return v.redirect(sanitizeRedirect(attempt.Next))
 		}
 		return v.redisplayForm(signInPage(attempt.Next),
-			rejected("this sign-in took too long, or began in another browser; try again"))
+			errRefused("this sign-in took too long, or began in another browser; try again"))
 	}
 	err := v.finishAttempt(attempt, verifier)
 	if err != nil {
@@ -121,7 +121,7 @@ func (v *pageContext) finishAttempt(attempt signInAttempt, verifier string) erro
 	signIn := signInRecord{OpenID: true, Since: cmp.Or(attempt.Since, now())}
 	// A renewal must not extend a session beyond its lifetime, or undo a sign-out.
 	if v.console.remainingLifetime(signIn.Since) <= 0 || attempt.Since != 0 && v.signedOutAt() != 0 {
-		return rejected("your session has ended; sign in again")
+		return errRefused("your session has ended; sign in again")
 	}
 	t, err := v.console.provider.exchangeCode(v.ctx, verifier, v.r.Form)
 	if err != nil {
@@ -132,7 +132,7 @@ func (v *pageContext) finishAttempt(attempt signInAttempt, verifier string) erro
 	authTime, known := t.claims["auth_time"].(float64)
 	if known && authTime+keyset.ClockLeeway.Seconds() < float64(v.signedOutAt()) {
 		v.logRejectedSignIn("after a sign-out, the identity provider didn't reauthenticate the user")
-		return rejected("the previous user is still signed in at your organization; sign out there, and try again")
+		return errRefused("the previous user is still signed in at your organization; sign out there, and try again")
 	}
 	signIn.Token = t.idToken
 	credential, err := v.authenticate(signIn)
@@ -163,9 +163,9 @@ func (v *pageContext) finishAttempt(attempt signInAttempt, verifier string) erro
 func (v *pageContext) hideProviderError(cause error) error {
 	v.logRejectedSignIn(cause.Error())
 	if v.Value("error") == "access_denied" {
-		return rejected("the identity provider didn't sign you in; ask your administrator for access to Pawl")
+		return errRefused("the identity provider didn't sign you in; ask your administrator for access to Pawl")
 	}
-	return rejected("the identity provider didn't sign you in; see the server's log for the cause")
+	return errRefused("the identity provider didn't sign you in; see the server's log for the cause")
 }
 
 // rememberSignOut stores the sign-out time in a cookie, so that this browser's next sign-in requires reauthentication.

@@ -91,7 +91,7 @@ func submitResolution(v *pageContext) error {
 			Text:   "the operation changed while your page was open; read it again",
 		}
 	case r.Reason == "":
-		err = invalid("describe how you determined the outcome")
+		err = errInvalid("describe how you determined the outcome")
 	default:
 		_, err = v.session.Resolve(v.ctx, p.ID.String(), r)
 	}
@@ -122,7 +122,7 @@ func submitRevocation(v *pageContext) error {
 	case err != nil:
 		return err
 	case p.Revocation == nil:
-		err = rejected("the grant was used in the meantime, or you may not revoke it")
+		err = errRefused("the grant was used in the meantime, or you may not revoke it")
 	default:
 		p.Revocation.Reason = v.Value("reason")
 		err = v.session.Revoke(v.ctx, *p.Revocation)

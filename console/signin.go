@@ -50,8 +50,10 @@ func (v *pageContext) identifyUser() (err error) {
 			return err
 		}
 	}
-	v.signIn, v.CanSignOut = v.loadSignIn()
-	if v.CanSignOut {
+	signIn, hasSession := v.loadSignIn()
+	v.signIn = signIn
+	v.CanSignOut = hasSession
+	if hasSession {
 		v.credential, err = v.authenticate(v.signIn)
 		return err
 	}
@@ -89,14 +91,14 @@ func (v *pageContext) authenticate(signIn signInRecord) (credential service.Cred
 	case signIn.Person != nil:
 		return v.console.provider.rebuildCredential(*signIn.Person)
 	case signIn.Token == "" || !signIn.OpenID && len(signIn.Token) > maxTokenBytes:
-		return credential, rejected("a token must have 1 to %d bytes", maxTokenBytes)
+		return credential, errRefused("a token must have 1 to %d bytes", maxTokenBytes)
 	case signIn.OpenID && v.console.provider != nil:
 		credential, err = v.console.provider.Authenticate(v.ctx, signIn.Token)
 		credential.SignsPeopleIn = true
 	case !signIn.OpenID && v.console.options.Tokens:
 		credential, err = v.console.backend.Authenticate(v.ctx, signIn.Token)
 	default:
-		return credential, rejected("this sign-in method is disabled")
+		return credential, errRefused("this sign-in method is disabled")
 	}
 	if err == nil {
 		return credential, nil
@@ -105,7 +107,7 @@ func (v *pageContext) authenticate(signIn signInRecord) (credential service.Cred
 	if errors.Is(err, driver.ErrUnavailable) {
 		return service.Credential{}, driver.Errorf(driver.ErrUnavailable, "a token can't be checked now")
 	}
-	return service.Credential{}, rejected("the token isn't accepted; see the server's log for the cause")
+	return service.Credential{}, errRefused("the token isn't accepted; see the server's log for the cause")
 }
 
 func (v *pageContext) logRejectedSignIn(cause string) {
@@ -151,7 +153,7 @@ func signInByLink(v *pageContext) error {
 	case v.Value("link") == "":
 		return signInPage(next)(v)
 	case !v.console.sealer.open("link", v.Value("link"), &token):
-		return v.redisplayForm(signInPage(next), rejected("this link has expired, or isn't complete"))
+		return v.redisplayForm(signInPage(next), errRefused("this link has expired, or isn't complete"))
 	default:
 		return v.signInWith(token, next)
 	}
@@ -192,7 +194,7 @@ func (v *pageContext) saveSignIn(signIn signInRecord, credential service.Credent
 	if len(text) > maxCookieParts*maxCookieBytes {
 		log.InfoContext(v.ctx, "pawl: a sign-in to the console was rejected",
 			"error", "it doesn't fit into a cookie; "+advice)
-		return rejected("your sign-in is too large for a cookie, probably because you have many groups; " +
+		return errRefused("your sign-in is too large for a cookie, probably because you have many groups; " +
 			"see the server's log for the fix")
 	}
 	if signIn.OpenID && len(text) > proxySafeCookieBytes {

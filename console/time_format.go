@@ -34,7 +34,7 @@ func loadZone(name string) (*time.Location, bool) {
 func setZone(v *pageContext) error {
 	zone, ok := loadZone(strings.ReplaceAll(v.Value("zone"), " ", "_"))
 	if !ok {
-		return invalid("this time zone is unknown; use a name such as Europe/Berlin or America/New_York")
+		return errInvalid("this time zone is unknown; use a name such as Europe/Berlin or America/New_York")
 	}
 	http.SetCookie(v.w, &http.Cookie{
 		Name: zoneCookie, Value: zone.String(), Path: v.console.prefix,

@@ -50,9 +50,9 @@ func (c *Console) public(handle pageHandler) http.Handler {
 		var err error
 		switch {
 		case c.origins.Check(r) != nil:
-			err = rejected("another site sent this form, so nothing was recorded")
+			err = errRefused("another site sent this form, so nothing was recorded")
 		case r.ParseForm() != nil:
-			err = invalid("the address or the form is invalid, or has more than %d KiB", maxFormBytes>>10)
+			err = errInvalid("the address or the form is invalid, or has more than %d KiB", maxFormBytes>>10)
 		default:
 			err = handle(v)
 		}

@@ -22,31 +22,32 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 		t.Chdir(t.TempDir())
 		name := pick("pawl", "my store", "bob's", "données", "店") + pick("", ".db", " 2.sqlite")
 		stray := pick(" ", "\t", "\r", "\n", `"`, "'", "”", "\u00a0", "\u200b", "\ufeff")
-		saved, character := pick(name+stray, stray+name, stray+name+stray), fmt.Sprintf("%U", []rune(stray)[0])
+		strayName := pick(name+stray, stray+name, stray+name+stray)
+		codePoint := fmt.Sprintf("%U", []rune(stray)[0])
 		first := openStore(t, name, nil, hooks{})
 		if err := first.Close(); err != nil {
 			t.Fatal(err)
 		}
-		wantNameRejected(t, saved, character)
-		wantNameRejected(t, filepath.Join(saved, "pawl.db"), character)
+		wantNameRejected(t, strayName, codePoint)
+		wantNameRejected(t, filepath.Join(strayName, "pawl.db"), codePoint)
 		if files, _ := os.ReadDir("."); len(files) != 1 {
-			t.Fatalf("after opening %q, the folder has %v", saved, files)
+			t.Fatalf("after opening %q, the directory has %v", strayName, files)
 		}
-		if err := os.WriteFile(saved, nil, 0o600); err != nil { // as the program does for its own tables
+		if err := os.WriteFile(strayName, nil, 0o600); err != nil { // as an application with its own tables would
 			t.Fatal(err)
 		}
-		wantNameRejected(t, saved, character)
+		wantNameRejected(t, strayName, codePoint)
 
-		if err := os.Rename(name, saved); err != nil {
+		if err := os.Rename(name, strayName); err != nil {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		s := openStore(t, saved, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, hooks{})
-		facts, err := Inspect(t.Context(), saved)
-		if s.identity.StoreID != first.identity.StoreID || !strings.Contains(log.String(), character) ||
-			!strings.Contains(fmt.Sprint(facts.Warnings), character) {
+		s := openStore(t, strayName, &Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, hooks{})
+		facts, err := Inspect(t.Context(), strayName)
+		if s.identity.StoreID != first.identity.StoreID || !strings.Contains(log.String(), codePoint) ||
+			!strings.Contains(fmt.Sprint(facts.Warnings), codePoint) {
 			t.Errorf("the store named %q must open with a warning; it logs %q and warns %q, error = %v",
-				saved, &log, facts.Warnings, err)
+				strayName, &log, facts.Warnings, err)
 		}
 	}
 }

@@ -25,11 +25,20 @@ type pooledStore interface{ Stats() sql.DBStats }
 type storeCollector struct {
 	store driver.Store
 
-	up, problems, open, stalled, waiting, oldestWaiting, purgeLag *prometheus.Desc
-	connections, connectionsInUse, waits, waited                  *prometheus.Desc
-	requests, oldestRequest, oldestOpen                           *prometheus.Desc
-	oldestPending, oldestNotPending                               *prometheus.Desc
-	expiring, expired, undelivered                                *prometheus.Desc
+	up, problems, purgeLag *prometheus.Desc
+
+	// Operations.
+	open, oldestOpen, stalled                      *prometheus.Desc
+	oldestPending, oldestNotPending                *prometheus.Desc
+	needsReconciliation, oldestNeedsReconciliation *prometheus.Desc
+
+	// Approval requests and notifications.
+	pendingApprovals, oldestPendingApproval *prometheus.Desc
+	expiring, expired, undelivered          *prometheus.Desc
+
+	// The connection pool.
+	maxConnections, connectionsInUse       *prometheus.Desc
+	connectionWaits, connectionWaitSeconds *prometheus.Desc
 
 	mu     sync.Mutex // guards the cached result below
 	readAt time.Time
@@ -56,9 +65,9 @@ func newStoreCollector(store driver.Store) *storeCollector {
 		problems: desc("pawl_store_problems", "Settings of the store that break a guarantee."),
 		open: desc("pawl_operations_open",
 			"Operations that an instance works on, or that recovery will take over."),
-		stalled: desc("pawl_operations_stalled", "Open operations that no instance takes over."),
-		waiting: desc("pawl_operations_waiting", "Operations that require manual reconciliation."),
-		oldestWaiting: desc("pawl_operations_waiting_oldest_seconds",
+		stalled:             desc("pawl_operations_stalled", "Open operations that no instance takes over."),
+		needsReconciliation: desc("pawl_operations_waiting", "Operations that require manual reconciliation."),
+		oldestNeedsReconciliation: desc("pawl_operations_waiting_oldest_seconds",
 			"The age of the oldest operation that requires manual reconciliation."),
 		purgeLag: desc("pawl_purge_lag_seconds", "How long the oldest row has been due for deletion."),
 
@@ -68,19 +77,19 @@ func newStoreCollector(store driver.Store) *storeCollector {
 		oldestNotPending: desc("pawl_operations_not_pending_oldest_seconds",
 			"The age of the oldest open operation that isn't pending at its provider."),
 
-		requests: desc("pawl_approvals_waiting", "Pending approval requests."),
-		oldestRequest: desc("pawl_approvals_waiting_oldest_seconds",
+		pendingApprovals: desc("pawl_approvals_waiting", "Pending approval requests."),
+		oldestPendingApproval: desc("pawl_approvals_waiting_oldest_seconds",
 			"The age of the oldest pending approval request."),
 		expiring: desc("pawl_approvals_expiring", "Pending approval requests that will expire soon."),
 		expired: desc("pawl_approvals_expired_last_hour",
 			"Requests that expired in the last hour, and weren't resubmitted."),
 		undelivered: desc("pawl_notices_undelivered", "Notifications whose last delivery attempt failed."),
 
-		connections:      desc("pawl_store_connections_max", "The maximum number of connections to the store."),
+		maxConnections:   desc("pawl_store_connections_max", "The maximum number of connections to the store."),
 		connectionsInUse: desc("pawl_store_connections_in_use", "Connections to the store that are in use."),
-		waits: desc("pawl_store_connection_waits_total",
+		connectionWaits: desc("pawl_store_connection_waits_total",
 			"Calls that had to wait for a connection to the store."),
-		waited: desc("pawl_store_connection_wait_seconds_total",
+		connectionWaitSeconds: desc("pawl_store_connection_wait_seconds_total",
 			"How long calls waited for a connection to the store."),
 	}
 }
@@ -88,15 +97,17 @@ func newStoreCollector(store driver.Store) *storeCollector {
 // Describe implements prometheus.Collector.
 func (s *storeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
-		s.up, s.problems, s.open, s.oldestOpen, s.stalled, s.waiting, s.oldestWaiting, s.purgeLag, s.requests,
-		s.oldestRequest,
-		s.expiring, s.expired, s.undelivered, s.oldestPending, s.oldestNotPending,
+		s.up, s.problems, s.purgeLag,
+		s.open, s.oldestOpen, s.stalled, s.oldestPending, s.oldestNotPending,
+		s.needsReconciliation, s.oldestNeedsReconciliation,
+		s.pendingApprovals, s.oldestPendingApproval, s.expiring, s.expired, s.undelivered,
 	}
 	for _, d := range always {
 		descriptions <- d
 	}
 	if _, ok := s.store.(pooledStore); ok {
-		for _, d := range []*prometheus.Desc{s.connections, s.connectionsInUse, s.waits, s.waited} {
+		pool := []*prometheus.Desc{s.maxConnections, s.connectionsInUse, s.connectionWaits, s.connectionWaitSeconds}
+		for _, d := range pool {
 			descriptions <- d
 		}
 	}
@@ -109,10 +120,10 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	if p, ok := s.store.(pooledStore); ok {
 		stats := p.Stats()
-		send(s.connections, prometheus.GaugeValue, float64(stats.MaxOpenConnections))
+		send(s.maxConnections, prometheus.GaugeValue, float64(stats.MaxOpenConnections))
 		send(s.connectionsInUse, prometheus.GaugeValue, float64(stats.InUse))
-		send(s.waits, prometheus.CounterValue, float64(stats.WaitCount))
-		send(s.waited, prometheus.CounterValue, stats.WaitDuration.Seconds())
+		send(s.connectionWaits, prometheus.CounterValue, float64(stats.WaitCount))
+		send(s.connectionWaitSeconds, prometheus.CounterValue, stats.WaitDuration.Seconds())
 	}
 	facts := s.readCachedFacts()
 	up := 0.0
@@ -134,11 +145,11 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	send(s.oldestPending, prometheus.GaugeValue, facts.OldestPending.Seconds())
 	send(s.oldestNotPending, prometheus.GaugeValue, facts.OldestNotPending.Seconds())
 	send(s.stalled, prometheus.GaugeValue, float64(facts.Stalled))
-	send(s.waiting, prometheus.GaugeValue, float64(facts.Waiting))
-	send(s.oldestWaiting, prometheus.GaugeValue, facts.OldestWaiting.Seconds())
+	send(s.needsReconciliation, prometheus.GaugeValue, float64(facts.Waiting))
+	send(s.oldestNeedsReconciliation, prometheus.GaugeValue, facts.OldestWaiting.Seconds())
 	send(s.purgeLag, prometheus.GaugeValue, facts.overdue.Seconds())
-	send(s.requests, prometheus.GaugeValue, float64(facts.backlog.Waiting))
-	send(s.oldestRequest, prometheus.GaugeValue, facts.backlog.Oldest.Seconds())
+	send(s.pendingApprovals, prometheus.GaugeValue, float64(facts.backlog.Waiting))
+	send(s.oldestPendingApproval, prometheus.GaugeValue, facts.backlog.Oldest.Seconds())
 	send(s.expiring, prometheus.GaugeValue, float64(facts.backlog.Expiring))
 	send(s.expired, prometheus.GaugeValue, float64(facts.backlog.Expired))
 	send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
@@ -173,4 +184,5 @@ func (s *storeCollector) readFacts() storeFacts {
 	return f
 }
 
+// responded reports whether the store replied to the probe, even if only with problems.
 func (f storeFacts) responded() bool { return f.up || f.problems > 0 }

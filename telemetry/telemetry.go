@@ -28,20 +28,20 @@ import (
 // Telemetry turns gate events into metrics and spans, and reports the store's health. Create one with [New]. Serve it
 // as an [http.Handler], or register it as a [prometheus.Collector] with your own registry.
 type Telemetry struct {
-	kinds   map[string]bool
-	tracer  trace.Tracer
-	metrics http.Handler
-	parts   []prometheus.Collector
+	labeledKinds map[string]bool
+	tracer       trace.Tracer
+	handler      http.Handler
+	collectors   []prometheus.Collector
 
-	requests   *prometheus.CounterVec
-	refusals   *prometheus.CounterVec
-	steps      *prometheus.HistogramVec
-	outcomes   *prometheus.CounterVec
-	takeovers  *prometheus.CounterVec
-	duplicates *prometheus.CounterVec
-	authErrors *prometheus.CounterVec
-	approvals  *prometheus.CounterVec
-	http       *prometheus.HistogramVec
+	executeRequests  *prometheus.CounterVec
+	refusals         *prometheus.CounterVec
+	steps            *prometheus.HistogramVec
+	outcomes         *prometheus.CounterVec
+	takeovers        *prometheus.CounterVec
+	duplicates       *prometheus.CounterVec
+	credentialErrors *prometheus.CounterVec // the provider rejected Pawl's credentials
+	approvals        *prometheus.CounterVec
+	http             *prometheus.HistogramVec
 }
 
 // New returns a Telemetry for the gates that use store. In an application without a store, such as a remote worker,
@@ -60,9 +60,10 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
 	}
 	t := &Telemetry{
-		kinds:    map[string]bool{},
-		tracer:   otel.Tracer("github.com/pawl-go/pawl/telemetry"),
-		requests: counter("pawl_requests_total", "Requests to run an operation, by their result.", "kind", "result"),
+		labeledKinds: map[string]bool{},
+		tracer:       otel.Tracer("github.com/pawl-go/pawl/telemetry"),
+		executeRequests: counter("pawl_requests_total",
+			"Requests to run an operation, by their result.", "kind", "result"),
 		refusals: counter("pawl_refusals_total",
 			"Requests to run an operation that were rejected, by the exact reason.", "reason"),
 		steps: durations("pawl_step_duration_seconds",
@@ -73,39 +74,39 @@ func New(store driver.Store, kinds ...string) *Telemetry {
 			"Operations that were taken over because their owner stopped.", "kind"),
 		duplicates: counter("pawl_suspected_duplicates_total",
 			"Reasons to suspect that an action happened twice.", "kind"),
-		authErrors: counter("pawl_provider_credentials_rejected_total",
+		credentialErrors: counter("pawl_provider_credentials_rejected_total",
 			"Calls and lookups of a provider file whose credentials didn't work.", "kind"),
 		approvals: counter("pawl_approval_events_total",
 			"Approval requests, decisions, and withdrawals.", "kind", "event"),
 		http: durations("pawl_http_request_duration_seconds", "How long HTTP requests took.", "route", "status"),
 	}
 	for _, kind := range append([]string{otherKind}, kinds...) {
-		t.kinds[kind] = true
-		// Initialize the counters to zero. Otherwise, Prometheus would miss their first increase.
+		t.labeledKinds[kind] = true
+		// Initialize these counters to zero. Otherwise, Prometheus would miss their first increase.
 		t.takeovers.WithLabelValues(kind)
 		t.duplicates.WithLabelValues(kind)
-		t.authErrors.WithLabelValues(kind)
+		t.credentialErrors.WithLabelValues(kind)
 		for _, event := range []pawl.EventType{
 			pawl.EventAsked, pawl.EventApproved, pawl.EventDenied, pawl.EventWithdrawn,
 		} {
 			t.approvals.WithLabelValues(kind, string(event))
 		}
 		for _, result := range resultLabels() {
-			t.requests.WithLabelValues(kind, result)
+			t.executeRequests.WithLabelValues(kind, result)
 		}
 	}
 	t.refusals.WithLabelValues("wrong_caller")
-	t.parts = []prometheus.Collector{
-		t.requests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.authErrors, t.approvals, t.http,
-		buildInfo(),
+	t.collectors = []prometheus.Collector{
+		t.executeRequests, t.refusals, t.steps, t.outcomes, t.takeovers, t.duplicates, t.credentialErrors,
+		t.approvals, t.http, buildInfo(),
 	}
 	if store != nil {
-		t.parts = append(t.parts, newStoreCollector(store))
+		t.collectors = append(t.collectors, newStoreCollector(store))
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(t,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	t.metrics = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+	t.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	return t
 }
 
@@ -119,31 +120,31 @@ func buildInfo() prometheus.Collector {
 }
 
 // ServeHTTP serves Pawl's metrics, along with Go runtime and process metrics, in the Prometheus format.
-func (t *Telemetry) ServeHTTP(w http.ResponseWriter, r *http.Request) { t.metrics.ServeHTTP(w, r) }
+func (t *Telemetry) ServeHTTP(w http.ResponseWriter, r *http.Request) { t.handler.ServeHTTP(w, r) }
 
 // Describe implements prometheus.Collector.
 func (t *Telemetry) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, part := range t.parts {
-		part.Describe(descriptions)
+	for _, collector := range t.collectors {
+		collector.Describe(descriptions)
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (t *Telemetry) Collect(metrics chan<- prometheus.Metric) {
-	for _, part := range t.parts {
-		part.Collect(metrics)
+	for _, collector := range t.collectors {
+		collector.Collect(metrics)
 	}
 }
 
 // OnEvent records a gate's event in the metrics and traces. Use it as [pawl.Config.OnEvent].
 func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 	kind := e.Kind
-	if !t.kinds[kind] {
+	if !t.labeledKinds[kind] {
 		kind = otherKind
 	}
 	switch e.Type {
 	case pawl.EventRequest, pawl.EventRepeat:
-		t.requests.WithLabelValues(kind, resultOf(e)).Inc()
+		t.executeRequests.WithLabelValues(kind, resultOf(e)).Inc()
 		refused := driver.HTTPStatus(e.Err)/100 == 4 || driver.ReasonOf(e.Err) == reasonOverloaded
 		if e.Operation == "" && refused {
 			t.refusals.WithLabelValues(strings.ReplaceAll(driver.ReasonOf(e.Err), " ", "_")).Inc()
@@ -157,7 +158,7 @@ func (t *Telemetry) OnEvent(ctx context.Context, e pawl.Event) {
 		}
 		t.steps.WithLabelValues(kind, string(e.Type), result).Observe(e.Elapsed.Seconds())
 		if driver.ReasonOf(e.Err) == reasonProviderCredentials {
-			t.authErrors.WithLabelValues(kind).Inc()
+			t.credentialErrors.WithLabelValues(kind).Inc()
 		}
 	case pawl.EventTakeover:
 		if e.Err == nil { // otherwise, recovery couldn't reach the store

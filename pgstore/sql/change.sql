@@ -9,9 +9,9 @@ UPDATE pawl.operations AS o
        lease_until = least(o.lease_until, statement_timestamp()),
        fence = o.fence + CASE WHEN n.status >= 50 THEN 1 ELSE 0 END,     -- [M2]
        settled_at = CASE WHEN n.status >= 50 THEN statement_timestamp() END,
-       recover_at = CASE WHEN n.status < 50 THEN statement_timestamp() + n.pause END,
+       recover_at = CASE WHEN n.status < 50 THEN statement_timestamp() + n.recovery_delay END,
        permitted = CASE WHEN n.status < 50 THEN 0 ELSE o.permitted END
-  FROM @rows(id uuid, fence bigint, owned_since timestamptz, status smallint, result bytea, reason text, pause interval)
+  FROM @rows(id uuid, fence bigint, owned_since timestamptz, status smallint, result bytea, reason text, recovery_delay interval)
  WHERE o.id = n.id AND @among(o.id)
    AND o.fence = n.fence AND o.owned_since = n.owned_since               -- [O1]
    AND o.status + 0 = 10                                                 -- [M3] "+ 0" stops the planner from scanning all unsettled rows

@@ -4,7 +4,8 @@
 -- name: part_list_filter
 -- Selects one page of the operations o, newest first.
 --
--- $1 statuses, or null  $2 kinds, or null  $3 tenants, or null  $4 issuers, or null  $5 stalled for, or zero
+-- $1 statuses, or null  $2 kinds, or null  $3 tenants, or null  $4 issuers, or null
+-- $5 minimum time for which an open operation is overdue for recovery, or zero for any operation
 -- $6 and $7 time and ID of the last row of the previous page, or null  $8 maximum number of rows
 (SELECT @session FROM pawl.meta AS m WHERE m.one)                        -- [A1, A11]
 AND ($1::smallint[] IS NULL OR o.status = ANY ($1::smallint[]))

@@ -65,10 +65,10 @@ type Endpoint struct {
 	Path     string            `yaml:"path"`
 	Query    map[string]string `yaml:"query"`
 	Headers  map[string]string `yaml:"headers"`
-	RecordAt string            `yaml:"record_at"`
+	RecordAt string            `yaml:"record_at"` // the field path of the record in the response
 }
 
-// ProviderRequest is the call that performs the action.
+// ProviderRequest is the call that performs the action. Succeeded, Pending, and Refused list HTTP status codes.
 type ProviderRequest struct {
 	Endpoint  `yaml:",inline"`
 	Method    string            `yaml:"method"`
@@ -85,7 +85,7 @@ type ProviderRequest struct {
 // ProviderLookup is the GET request that finds the record of an earlier call.
 type ProviderLookup struct {
 	Endpoint `yaml:",inline"`
-	Absent   []uint `yaml:"absent"`
+	Absent   []uint `yaml:"absent"` // the HTTP status codes that mean that there is no such record
 }
 
 // ProviderRecord describes the JSON object with which the provider represents one action. Succeeded, Pending, and

@@ -47,8 +47,8 @@ const continuationPrefix = "  ... "
 // toolCallView shows a call's source, arguments, diffs, and warnings, in that order. If they don't fit on the screen,
 // the long texts move to the top, and then long diffs, so that they can't push the other arguments out of view.
 func toolCallView(r approvals.Review, call toolCall, width int) string {
-	warnings, directory, environment := splitOrigin(r.Why)
-	rows := toolCallRows(r, call, strings.TrimSpace(cmp.Or(r.Directory, directory)+" "+environment))
+	warnings, directory, fingerprint := splitOrigin(r.Why)
+	rows := toolCallRows(r, call, strings.TrimSpace(cmp.Or(r.Directory, directory)+" "+fingerprint))
 	indent := max(labelWidth(rows), len("argument  "))
 	head := formatRows(rows, indent, width)
 	diffs := formatDiffs(readable.Diffs(call.Arguments), width)
@@ -74,15 +74,17 @@ func toolCallView(r approvals.Review, call toolCall, width int) string {
 // originPattern matches a Why that ends with the origin that pawl mcp appends.
 var originPattern = regexp.MustCompile(`(?s)^(.*)Asked through pawl mcp (?:in (.*) )?(\(\w+ [0-9a-f]{8}\))\.$`)
 
-// splitOrigin separates the proxy's warnings from the origin in a tool call's Why.
-func splitOrigin(why string) (warnings, directory, environment string) {
+// splitOrigin separates the proxy's warnings from the origin in a tool call's Why. The fingerprint tells proxies
+// with different settings apart, and looks like "(environment 1a2b3c4d)" or "(headers 1a2b3c4d)".
+func splitOrigin(why string) (warnings, directory, fingerprint string) {
 	if m := originPattern.FindStringSubmatch(why); m != nil {
 		return m[1], m[2], m[3]
 	}
 	return why, "", ""
 }
 
-// toolCallRows returns the fields above a call's arguments. It omits those that are the same for every pending call.
+// toolCallRows returns the fields above a call's arguments. It omits those that the view shows elsewhere, and
+// those that are the same for every pending call.
 func toolCallRows(r approvals.Review, call toolCall, directory string) Table {
 	rows := Table{{"tool", readable.FormatName(call.Tool) + " on " + call.Server}}
 	if directory != "" {
@@ -117,8 +119,8 @@ type argumentWriter struct {
 	indent, width int
 	moveTexts     bool // write each text to texts, instead of below its row
 
-	rows, texts strings.Builder
-	moved       int
+	rows, texts    strings.Builder
+	movedTextCount int
 }
 
 func (w *argumentWriter) writeCall(call toolCall) {
@@ -150,9 +152,10 @@ func (w *argumentWriter) writeValue(label string, n readable.Node) {
 	case !strings.Contains(text, "\n") && w.indent+countColumns(quoted) <= w.width:
 		w.writeRow(label, quoted)
 	case w.moveTexts:
-		w.moved++
-		w.writeRow(label, fmt.Sprintf("%s = <text %d above>", name, w.moved))
-		w.texts.WriteString(wrapChars(fmt.Sprintf("Text %d (%s) is ", w.moved, size), continuationPrefix, name+":",
+		w.movedTextCount++
+		w.writeRow(label, fmt.Sprintf("%s = <text %d above>", name, w.movedTextCount))
+		heading := fmt.Sprintf("Text %d (%s) is ", w.movedTextCount, size)
+		w.texts.WriteString(wrapChars(heading, continuationPrefix, name+":",
 			w.width))
 		w.texts.WriteString(formatNumberedLines(lines, w.width) + "\n")
 	default:

@@ -98,7 +98,7 @@ func (p *Provider) readRecords(
 	records []json.RawMessage, r response, approved driver.Intent, assumeApproved bool,
 ) (driver.Intent, rules.Outcome, error) {
 	var out rules.Outcome
-	var decisive, pending json.RawMessage
+	var outcomeRecord, pending json.RawMessage
 	var readErr error
 	for _, record := range records {
 		next, err := p.finalOutcome(record)
@@ -108,7 +108,7 @@ func (p *Provider) readRecords(
 		case err != nil:
 			readErr = err
 		case out.Type != rules.OutcomeSucceeded:
-			out, decisive = next, record
+			out, outcomeRecord = next, record
 		case next.Type == rules.OutcomeSucceeded:
 			// The action happened twice. The empty intent doesn't match the approved one, which escalates the operation
 			// to an operator as a conflict.
@@ -129,7 +129,7 @@ func (p *Provider) readRecords(
 		out.Record = rules.Record{}
 	}
 	observed, err := p.intentOf(recordReader{
-		record: decisive, paths: p.file.Record.Details, assumeApproved: assumeApproved,
+		record: outcomeRecord, paths: p.file.Record.Details, assumeApproved: assumeApproved,
 	}, approved)
 	return observed, out, err
 }

@@ -29,10 +29,10 @@ type payPalState struct {
 	dropNext      int    // so many of the next responses to a refund are lost
 	token         string // the one that is valid
 
-	tokens  int
-	calls   int
-	refunds []object
-	byKey   map[string]object
+	tokensIssued int
+	refundCalls  int
+	refunds      []object
+	byKey        map[string]object
 }
 
 func (m *payPal) change(do func(*payPalState)) {
@@ -69,7 +69,7 @@ func (m *payPal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case route == "POST /v2/payments/captures/2GG279541U471931P/refund":
 		m.refund(w, r)
 	case route == "GET /v2/payments/refunds/1JU08902781691411" && m.refunds != nil:
-		m.show(w, 200, m.refunds[0], true)
+		m.writeRefund(w, 200, m.refunds[0], true)
 	default:
 		payPalError(w, 404, "RESOURCE_NOT_FOUND", "INVALID_RESOURCE_ID")
 	}
@@ -81,23 +81,23 @@ func (m *payPal) issueToken(w http.ResponseWriter, r *http.Request) {
 		sendJSON(w, 401, object{"error": "invalid_client", "error_description": "Free text."})
 		return
 	}
-	m.tokens++
-	m.token = fmt.Sprint("A21-", m.tokens)
+	m.tokensIssued++
+	m.token = fmt.Sprint("A21-", m.tokensIssued)
 	sendJSON(w, 200, object{"access_token": m.token, "token_type": "Bearer", "expires_in": 9 * 3600})
 }
 
 // refund refunds a part of one payment of 100.00 USD.
 func (m *payPal) refund(w http.ResponseWriter, r *http.Request) {
-	m.calls++
+	m.refundCalls++
 	var refund object
 	_ = json.NewDecoder(r.Body).Decode(&refund)
 	amount, _ := refund["amount"].(object)
 	value, err := strconv.ParseFloat(fmt.Sprint(amount["value"]), 64)
-	key, whole := r.Header.Get("PayPal-Request-Id"), r.Header.Get("Prefer") == "return=representation"
+	key, fullRecord := r.Header.Get("PayPal-Request-Id"), r.Header.Get("Prefer") == "return=representation"
 	note, hasNote := refund["note_to_payer"]
 	switch {
 	case m.byKey[key] != nil:
-		m.show(w, 200, m.byKey[key], whole)
+		m.writeRefund(w, 200, m.byKey[key], fullRecord)
 	case err != nil || hasNote && (note == nil || note == ""):
 		payPalError(w, 400, "INVALID_REQUEST", "INVALID_PARAMETER_SYNTAX")
 	case value > 100:
@@ -113,12 +113,12 @@ func (m *payPal) refund(w http.ResponseWriter, r *http.Request) {
 			m.dropNext--
 			panic(http.ErrAbortHandler)
 		}
-		m.show(w, 201, refund, whole)
+		m.writeRefund(w, 201, refund, fullRecord)
 	}
 }
 
-func (m *payPal) show(w http.ResponseWriter, status int, refund object, whole bool) {
-	if !whole {
+func (m *payPal) writeRefund(w http.ResponseWriter, status int, refund object, fullRecord bool) {
+	if !fullRecord {
 		refund = object{"id": refund["id"]}
 	}
 	refund["status"] = m.status
@@ -146,10 +146,10 @@ func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 	for name, c := range map[string]struct {
 		mock      payPalState
 		details   string
-		first     pawl.Status
-		firstText string
-		later     string // the status of the refund after the first response
-		last      pawl.Status
+		first     pawl.Status // the expected status after Execute
+		firstText string      // a part of the expected result or reason
+		later     string      // the status of the refund after the first response
+		last      pawl.Status // the expected status after recovery
 		lastText  string
 		refunds   int
 	}{
@@ -183,8 +183,9 @@ func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 			r.recoverIn(time.Minute)
 			m.change(func(s *payPalState) { s.status = cmp.Or(c.later, "COMPLETED") })
 			r.want(r.recoverAll(), c.last, c.lastText)
-			if s := m.state(); len(s.refunds) != c.refunds || s.tokens != 1 {
-				t.Errorf("PayPal made %d refunds and %d tokens, want %d and 1", len(s.refunds), s.tokens, c.refunds)
+			if s := m.state(); len(s.refunds) != c.refunds || s.tokensIssued != 1 {
+				t.Errorf("PayPal made %d refunds and %d tokens, want %d and 1",
+					len(s.refunds), s.tokensIssued, c.refunds)
 			}
 			for _, private := range []string{ // [S2]
 				"Free text", "A21-", "the-secret", id, "RATE_LIMIT", "level=ERROR",
@@ -199,21 +200,21 @@ func TestPayPalRefundsReachExpectedOutcomes(t *testing.T) {
 
 // TestPendingForDays: lookups use the provider's ID, keep it through their failures, and make no further call [G5, G7].
 func TestPendingForDays(t *testing.T) {
-	const kept = "the provider's ID is 1JU08902781691411"
+	const providerIDText = "the provider's ID is 1JU08902781691411"
 	r, m := startPayPal(t, payPalState{status: "PENDING"})
 	r.execute("k", "")
-	r.want(r.recoverIn(72*time.Hour), pawl.StatusUnknown, "pending", kept)
+	r.want(r.recoverIn(72*time.Hour), pawl.StatusUnknown, "pending", providerIDText)
 	m.change(func(s *payPalState) { s.rateLimitNext = 1 })
-	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "429", kept)
-	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "pending", kept)
+	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "429", providerIDText)
+	r.want(r.recoverIn(time.Hour), pawl.StatusUnknown, "pending", providerIDText)
 
 	m.change(func(s *payPalState) { s.rateLimitNext = 2 })
 	r.recoverIn(time.Hour)
-	r.want(r.recoverIn(time.Hour), pawl.StatusNeedsReconciliation, "lookups still fail", kept)
+	r.want(r.recoverIn(time.Hour), pawl.StatusNeedsReconciliation, "lookups still fail", providerIDText)
 	m.change(func(s *payPalState) { s.status = "COMPLETED" })
 	r.restart() // a new gate looks up the waiting operations immediately
 	r.want(r.recoverIn(0), pawl.StatusSucceeded)
-	if calls := m.state().calls; calls != 1 {
+	if calls := m.state().refundCalls; calls != 1 {
 		t.Errorf("PayPal got %d calls", calls)
 	}
 }
@@ -225,8 +226,9 @@ func TestTokenEndsEarly(t *testing.T) {
 	must.Value(r.provider.accessToken(t.Context())).fetchedAt = time.Now().Add(-time.Hour)
 	r.want(r.execute("second", ""), pawl.StatusAdmitted, "401")
 	r.want(r.recoverIn(time.Minute), pawl.StatusSucceeded)
-	if s := m.state(); s.tokens != 2 || len(s.refunds) != 2 || r.authAlerts() != 0 {
-		t.Errorf("%d tokens, %d refunds, and %d alarms; want 2, 2, and none", s.tokens, len(s.refunds), r.authAlerts())
+	if s := m.state(); s.tokensIssued != 2 || len(s.refunds) != 2 || r.authAlerts() != 0 {
+		t.Errorf("%d tokens, %d refunds, and %d alarms; want 2, 2, and none",
+			s.tokensIssued, len(s.refunds), r.authAlerts())
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // This file reads a provider's record in one way for calls, checks, lookups, and webhooks [G8]. rules.IntentsMatch then
 // compares the resulting intent with the approved one.
 
-// identify returns the ID, result, and age of a record.
+// identify returns the ID, the result, and the latest possible creation time of a record.
 func (p *Provider) identify(record json.RawMessage) rules.Record {
 	result := textAt(record, p.file.Record.Result)
 	identity := rules.Record{ID: cmp.Or(p.providerIDOf(record), result), Result: result}

@@ -127,21 +127,21 @@ func (c fileClient) advanceClockAndRecover(d time.Duration) { c.recoverIn(d) }
 func TestADayOfStripeRefunds(t *testing.T) { // [G6, G8, M3]
 	t.Run("provider file", func(t *testing.T) {
 		d := newStripeDay(t)
-		d.check(d.run(fileClient{d.fixture}, 400))
+		d.wantOnlyExpectedEndings(d.run(fileClient{d.fixture}, 400))
 	})
 	refunds := 50
 	if needtest.Long() {
 		refunds = 400
 	}
 	for _, language := range []string{"Python", "TypeScript"} {
-		for _, action := range []string{"refunds", "stripe_refunds"} {
-			t.Run(language+" "+action, func(t *testing.T) {
+		for _, exampleModule := range []string{"refunds", "stripe_refunds"} {
+			t.Run(language+" "+exampleModule, func(t *testing.T) {
 				t.Parallel()
 				d := newStripeDay(t)
-				counts := d.run(newPackageClient(d, language, action), refunds)
+				counts := d.run(newPackageClient(d, language, exampleModule), refunds)
 				// A package reports no creation time, so a failure after a retry can be inconclusive.
 				delete(counts, "Stripe: failed; Pawl: needs_reconciliation; alert: false")
-				d.check(counts)
+				d.wantOnlyExpectedEndings(counts)
 			})
 		}
 	}
@@ -190,7 +190,7 @@ func (d *stripeDay) stripeStatus(payment string) string {
 	return d.refunds[payment][0].Status
 }
 
-func (d *stripeDay) check(counts map[string]int) {
+func (d *stripeDay) wantOnlyExpectedEndings(counts map[string]int) {
 	for _, expected := range []string{
 		"Stripe: succeeded; Pawl: succeeded; alert: false",
 		"Stripe: failed; Pawl: failed; alert: false",
