@@ -93,10 +93,12 @@ func truncateUTF8(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
 	}
-	for !utf8.RuneStart(text[maxBytes]) {
-		maxBytes--
+	for back := range min(utf8.UTFMax, maxBytes+1) {
+		if utf8.RuneStart(text[maxBytes-back]) {
+			return text[:maxBytes-back]
+		}
 	}
-	return text[:maxBytes]
+	return text[:maxBytes] // the text is invalid here, so the cut splits no character
 }
 
 // An Owner identifies one period of ownership of an operation, by its fencing token and its start time [O1].

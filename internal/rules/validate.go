@@ -111,10 +111,13 @@ func ParseStatus(name string) (driver.Status, error) {
 	return 0, driver.Errorf(driver.ErrInvalid, "%s is not a status; use one of %v", Quoted(name), all)
 }
 
+// maxQuotedBytes is small enough for a stored reason to quote several names.
+const maxQuotedBytes = 80
+
 // Quoted truncates and quotes untrusted input for an error message.
 func Quoted(s string) string {
-	if start := fmt.Sprintf("%.80s", s); len(start) < len(s) {
-		s = start + "…"
+	if len(s) > maxQuotedBytes {
+		s = truncateUTF8(s, maxQuotedBytes) + "…"
 	}
 	return fmt.Sprintf("%q", s)
 }

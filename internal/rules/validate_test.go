@@ -7,8 +7,8 @@ import (
 
 func TestQuotedCutsBetweenCharacters(t *testing.T) {
 	for input, want := range map[string]string{
-		strings.Repeat("店", 80):    `"` + strings.Repeat("店", 80) + `"`,
-		strings.Repeat("店", 81):    `"` + strings.Repeat("店", 80) + `…"`,
+		strings.Repeat("x", 80):    `"` + strings.Repeat("x", 80) + `"`,
+		strings.Repeat("店", 27):    `"` + strings.Repeat("店", 26) + `…"`,
 		strings.Repeat("\x80", 81): `"` + strings.Repeat(`\x80`, 80) + `…"`,
 	} {
 		if got := Quoted(input); got != want {
