@@ -96,7 +96,9 @@ const (
 const humanApprovalMarker = "Only a person can approve it. "
 
 func requiresHumanApproval(r approvals.Review) bool {
-	return r.After != "" || strings.Contains(r.Why, newRunMarker+" "+strings.TrimSpace(humanApprovalMarker))
+	warning := warningOf(r)
+	hasMarker := warning != "" && strings.HasPrefix(r.Why, warning+" "+strings.TrimSpace(humanApprovalMarker))
+	return r.After != "" || hasMarker
 }
 
 // lastRunPattern extracts the description of the successful request from a duplicate warning.
