@@ -120,7 +120,7 @@ func (l faultyStore) watchDecision(ctx context.Context, decide driver.Decision) 
 			_, _ = decide(op, now) // only the last result counts
 		}
 		c, err := decide(op, now)
-		// A change that keeps the owner's permit and logs nothing is a confirmation. A report would add a log entry.
+		// The owner's report settles the operation or clears Permitted, and any other report adds a log entry.
 		confirmsPermit := c.Next.Permitted == c.Next.Fence && c.Next.Entries == op.Entries && c.Next.Status.Open()
 		addsPermit := c.Next.Standing > op.Standing
 		if c.Write && (addsPermit || confirmsPermit) {

@@ -155,8 +155,7 @@ func (w *argumentWriter) writeValue(label string, n readable.Node) {
 		w.movedTextCount++
 		w.writeRow(label, fmt.Sprintf("%s = <text %d above>", name, w.movedTextCount))
 		heading := fmt.Sprintf("Text %d (%s) is ", w.movedTextCount, size)
-		w.texts.WriteString(wrapChars(heading, continuationPrefix, name+":",
-			w.width))
+		w.texts.WriteString(wrapChars(heading, continuationPrefix, name+":", w.width))
 		w.texts.WriteString(formatNumberedLines(lines, w.width) + "\n")
 	default:
 		w.writeRow(label, fmt.Sprintf("%s = text (%s):", name, size))
