@@ -88,7 +88,7 @@ func (o Outcome) redactIfErased(op driver.Operation) Outcome {
 	return o
 }
 
-// truncateUTF8 cuts text, which must be valid UTF-8, at a character boundary.
+// truncateUTF8 cuts text to at most maxBytes, without splitting a character.
 func truncateUTF8(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
