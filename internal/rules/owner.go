@@ -38,7 +38,7 @@ func TakeOver(op driver.Operation, lease time.Duration, source string, now time.
 
 // Permit records a permit for one provider call [O5]. It returns ErrNotOwner if owner has lost the operation, or if the
 // lease or the call window has ended. It does the same if an earlier permit is outstanding, unless the provider
-// deduplicates calls by idempotency key.
+// deduplicates calls by idempotency key, and hasn't returned its own ID for the action.
 func Permit(op driver.Operation, owner Owner, provider timings.Provider, now time.Time) (driver.Change, error) {
 	if err := checkCallAllowed(op, owner, now); err != nil {
 		return driver.Change{}, err
@@ -82,8 +82,10 @@ func (owner Owner) OwesReport(op driver.Operation) bool {
 	return owner.HoldsPermit(op) && !op.Status.Settled()
 }
 
-// checkCallAllowed returns nil if owner owns op, op is open, and neither the lease nor the call window has ended.
+// checkCallAllowed returns nil if owner owns op, op is open, neither the lease nor the call window has ended, and the
+// provider hasn't accepted an earlier call.
 func checkCallAllowed(op driver.Operation, owner Owner, now time.Time) error {
+	hasEarlierCall := op.Standing > 1 || op.Standing == 1 && !owner.HoldsPermit(op)
 	switch {
 	case !owner.Owns(op) || !op.Status.Open():
 		return NotOwner(op)
@@ -91,6 +93,9 @@ func checkCallAllowed(op driver.Operation, owner Owner, now time.Time) error {
 		return newPermitError(op, ReasonNotOwner, "the lease has expired")
 	case !now.Before(op.CallBy):
 		return newPermitError(op, ReasonCallWindow, "the call window has ended")
+	case hasEarlierCall && ProviderID(op.Reason) != "":
+		// [G7] If the pending action fails, so does the operation, although another call could still succeed.
+		return newPermitError(op, ReasonNotOwner, "the provider has already accepted the action")
 	}
 	return nil
 }

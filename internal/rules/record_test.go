@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // opWithTwoPermits returns a refund with two outstanding permits, whose second owner has a lease.
@@ -112,6 +113,37 @@ func TestFormerOwnerSavesTheProviderIDOnlyOnce(t *testing.T) { // [G7, M2]
 		saved := rules.ProviderID(change.Next.Reason) == "re_2"
 		if change.Next.Status != c.status || saved != change.Write {
 			t.Errorf("%s: got %v with the reason %q", name, change.Next.Status, change.Next.Reason)
+		}
+	}
+}
+
+// A failure of the pending record settles the operation, so no call may start that could create another record.
+func TestNoPermitOnceTheProviderHasAcceptedTheAction(t *testing.T) { // [G7, M3]
+	deduplicates := timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
+	}
+	accepted := rules.WithProviderID(rules.PendingReason(""), "re_1")
+	for name, c := range map[string]struct {
+		reason              string
+		standing, permitted int // the second owner has the fencing token 2
+		allowed             bool
+	}{
+		"an earlier call is pending":           {reason: accepted, standing: 1, permitted: 1},
+		"its ID arrived after the next permit": {reason: accepted, standing: 2, permitted: 2},
+		"an earlier call has no ID":            {reason: "timeout", standing: 1, permitted: 1, allowed: true},
+		"the text has an ID, without any call": {reason: accepted, allowed: true},
+		"the only permit is the owner's own":   {reason: accepted, standing: 1, permitted: 2, allowed: true},
+	} {
+		op := opWithTwoPermits(driver.Unknown, c.reason)
+		op.Standing = c.standing
+		op.Permitted = uint64(c.permitted)
+		op.CallBy = startTime.Add(time.Hour)
+		_, permitErr := rules.Permit(op, secondOwner, deduplicates, secondOwner.Since)
+		_, confirmErr := rules.Confirm(op, secondOwner, deduplicates, secondOwner.Since)
+		for _, err := range []error{permitErr, confirmErr} {
+			if allowed := err == nil; allowed != c.allowed || !allowed && driver.ReasonOf(err) != rules.ReasonNotOwner {
+				t.Errorf("%s: the error is %v, want a permit: %v", name, err, c.allowed)
+			}
 		}
 	}
 }

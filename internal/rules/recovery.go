@@ -49,7 +49,7 @@ type Situation struct {
 	Overdue       bool // the call window had ended when this owner took over
 	MayHoldPermit bool // this owner may have an outstanding call permit, which it hasn't used
 
-	Reason string // the operation's reason when this owner took over; a worker leaves it empty
+	Reason string // the operation's reason when this owner took over; a worker sets it only if Called is true
 }
 
 // hasProviderID reports whether the provider has accepted the action and returned its own ID for it. Another call would

@@ -55,3 +55,30 @@ func TestRun_ReportsWhatItsLookupFound(t *testing.T) { // [E2]
 		}
 	}
 }
+
+func TestRun_MakesNoCallForAnActionThatTheProviderHasAccepted(t *testing.T) { // [G7]
+	findsNothing := &worker.Lookup{
+		Timeout: time.Second,
+		Find: func(context.Context, time.Duration) (driver.Intent, rules.Outcome, error) {
+			return driver.Intent{}, rules.Outcome{Type: rules.OutcomeAbsent}, nil
+		},
+	}
+	for name, lookup := range map[string]*worker.Lookup{"without a lookup": nil, "after an empty lookup": findsNothing} {
+		conn := newFaultyConn(t, timings.Timings{}, always(fault{}))
+		owner := conn.admit(t)
+		owner.Task.Task.MayHaveBeenCalled = true
+		owner.Task.Operation.Reason = rules.WithProviderID(rules.PendingReason(""), "re_1")
+		_, err := owner.Run(t.Context(), worker.Action{
+			Timeout:    time.Second,
+			Idempotent: true,
+			Lookup:     lookup,
+			Call: func(context.Context, time.Duration) api.Outcome {
+				t.Errorf("%s, the provider was called again", name)
+				return api.Outcome{Status: api.Succeeded}
+			},
+		})
+		if status := conn.row(t).Status; err != nil || status != driver.Unknown {
+			t.Errorf("%s, the status is %v, and the error is %v", name, status, err)
+		}
+	}
+}

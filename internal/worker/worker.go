@@ -70,6 +70,9 @@ func (o *Owner) Run(ctx context.Context, action Action) (Result, error) {
 		CanLookUp:  action.Lookup != nil,
 		Idempotent: action.Idempotent,
 	}
+	if situation.Called { // otherwise, the backend uses the reason itself, if the action never starts
+		situation.Reason = o.Task.Operation.Reason
+	}
 	step := rules.FirstStep(situation)
 	switch {
 	case step.Type == rules.StepLookUp:
