@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
@@ -102,7 +101,8 @@ func (d *deployment) finishRestore() {
 			d.Fatalf("the restored store has %d keys, but lacks key-%d", len(keys), n)
 		}
 	}
-	d.run(backupBlock(d.T, "invalidate-grants"))
+	invalidate := strings.TrimSpace(backupBlock(d.T, "invalidate-grants"))
+	d.run(invalidate + " || { test $? = 4; " + invalidate + "; }") // retry, as the error of a slow store instructs
 	d.runFailing("pawl run --grant t-1 -- true", "invalidated")
 	d.run("pawl run --key after-restore --kind k --for alice -- true")
 	d.run("pawl check")
@@ -217,8 +217,9 @@ func TestBackupPage_MongoDB(t *testing.T) {
 	target := "mongodb://" + launcher.StartReplicaSet("target", 1).Members[0].Address
 	substitutions := strings.NewReplacer("mongodb://db.example.com", source, "mongodb://new-db.example.com", target)
 	restore := substitutions.Replace(backupBlock(t, "mongorestore"))
-	// pawl invalidate-grants waits for these bounds.
-	quick := timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None}
+	// pawl invalidate-grants waits for this bound. A shorter AdmissionBound would also shorten the time limit of its
+	// writes, which then fail on a busy machine.
+	quick := timings.Timings{ClockStepBound: timings.None}
 	if err := mongostore.Migrate(t.Context(), source+"/app", &mongostore.Options{Timings: quick}); err != nil {
 		t.Fatal(err)
 	}
