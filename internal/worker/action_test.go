@@ -63,7 +63,8 @@ func TestRun_MakesNoCallForAnActionThatTheProviderHasAccepted(t *testing.T) { //
 			return driver.Intent{}, rules.Outcome{Type: rules.OutcomeAbsent}, nil
 		},
 	}
-	for name, lookup := range map[string]*worker.Lookup{"without a lookup": nil, "after an empty lookup": findsNothing} {
+	lookups := map[string]*worker.Lookup{"without a lookup": nil, "after an empty lookup": findsNothing}
+	for name, lookup := range lookups {
 		conn := newFaultyConn(t, timings.Timings{}, always(fault{}))
 		owner := conn.admit(t)
 		owner.Task.Task.MayHaveBeenCalled = true
