@@ -137,6 +137,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 		}
 		if out.Final() { // [M3]
 			c.applyObserved(out, entry)
+			c.markPermitUsed(owner)
 			return c.build(), nil
 		}
 		if out.Type == OutcomeNotSent && owner.HoldsPermit(op) && !op.Status.Settled() {
@@ -148,6 +149,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 			c.next.Status = max(op.Status, driver.Unknown)
 			c.setReason(out)
 			c.addEntry(entry, out, effectApplied)
+			c.markPermitUsed(owner)
 			return c.build(), NotOwner(op)
 		}
 		return driver.Change{}, NotOwner(op)
@@ -175,15 +177,20 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 	default:
 		c.next.Status = driver.Unknown
 		c.setReason(out)
-		// This owner's permit is now used, and must never be released. If the permit is a former owner's, leave it, so
-		// that the former owner can still report "not sent".
-		if owner.HoldsPermit(op) {
-			c.next.Permitted = 0
-		}
+		c.markPermitUsed(owner)
 		c.releaseOwnership(delay)
 	}
 	c.write = true
 	return c.build(), nil
+}
+
+// markPermitUsed records that owner has reported its call, if the operation is still unsettled. The permit stays
+// outstanding, but the owner can no longer release it, or get its task again [C3]. Another owner's permit is left
+// alone, so that its holder can still report "not sent".
+func (c *changeBuilder) markPermitUsed(owner Owner) {
+	if owner.HoldsPermit(c.next) && !c.next.Status.Settled() {
+		c.next.Permitted = 0
+	}
 }
 
 // hasInconclusiveFailure reports whether owner is a former owner whose failure proves nothing, because the outstanding

@@ -147,3 +147,20 @@ func TestNoPermitOnceTheProviderHasAcceptedTheAction(t *testing.T) { // [G7, M3]
 		}
 	}
 }
+
+// Otherwise, a retry of its attempt would get the task again, with the claim that no call was made.
+func TestOwnerOwesNoReportOnceItsReportIsSaved(t *testing.T) { // [C3]
+	for name, out := range map[string]rules.Outcome{
+		"an inconclusive failure": {Type: rules.OutcomeFailed},
+		"a pending action":        {Type: rules.OutcomeUnknown, Reason: rules.PendingReason(""), ProviderID: "re_1"},
+	} {
+		for _, fence := range []uint64{secondOwner.Fence, secondOwner.Fence + 1} { // before and after a takeover
+			op := opWithTwoPermits(driver.Unknown, "timeout")
+			op.Fence = fence
+			change, _ := rules.Report(op, secondOwner, out, time.Second, secondOwner.Since)
+			if !change.Write || secondOwner.OwesReport(change.Next) || change.Next.Standing != op.Standing {
+				t.Errorf("after %s, with the fencing token %d, the change is %+v", name, fence, change)
+			}
+		}
+	}
+}
