@@ -111,6 +111,7 @@ func TestCase_CA21_OnlyTheOwnersTokenCounts(t *testing.T) { // [O1]
 	// C-E14: without a token, a success isn't accepted either.
 	_, err := o.ReportTask(t.Context(), "", rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("cr_1")})
 	o.wantRejection("a success without a token", err, "not found")
+	before.Permitted = 0 // [C3] the old token's owner has reported, so it can't claim later that it made no call
 	if diff := cmp.Diff(before, o.row(task.Operation.ID)); diff != "" {
 		t.Errorf("the row changed:\n%s", diff)
 	}

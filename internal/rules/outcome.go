@@ -122,7 +122,7 @@ func (owner Owner) Owns(op driver.Operation) bool {
 //
 // If owner has been replaced, or op is no longer open, a success or failure is treated as an observation, or is only
 // logged if it is inconclusive. Any other outcome is rejected with ErrNotOwner. The store must write the returned
-// change even then, because it can contain a log entry or the provider's ID.
+// change even then, because it can record that owner has reported, add a log entry, or save the provider's ID.
 func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time) (driver.Change, error) {
 	c := changeBuilder{next: op, now: now}
 	entry := driver.Entry{Type: "report", Fence: owner.Fence, Source: "owner"}
@@ -137,22 +137,18 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 		}
 		if out.Final() { // [M3]
 			c.applyObserved(out, entry)
-			c.markPermitUsed(owner)
+			c.markPermitReported(owner)
 			return c.build(), nil
 		}
 		if out.Type == OutcomeNotSent && owner.HoldsPermit(op) && !op.Status.Settled() {
 			// Show the operator who reconciles the operation that this owner made no call [G3].
 			c.addEntry(entry, out, effectLogged)
-			return c.build(), NotOwner(op)
-		}
-		if out.ProviderID != "" && ProviderID(op.Reason) == "" && op.Status <= driver.NeedsReconciliation { // [G7]
+		} else if out.ProviderID != "" && ProviderID(op.Reason) == "" && op.Status <= driver.NeedsReconciliation {
 			c.next.Status = max(op.Status, driver.Unknown)
-			c.setReason(out)
+			c.setReason(out) // [G7]
 			c.addEntry(entry, out, effectApplied)
-			c.markPermitUsed(owner)
-			return c.build(), NotOwner(op)
 		}
-		return driver.Change{}, NotOwner(op)
+		return c.rejectLateReport(owner)
 	}
 	switch out.Type {
 	case OutcomeSucceeded, OutcomeFailed:
@@ -177,19 +173,30 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 	default:
 		c.next.Status = driver.Unknown
 		c.setReason(out)
-		c.markPermitUsed(owner)
+		c.markPermitReported(owner)
 		c.releaseOwnership(delay)
 	}
 	c.write = true
 	return c.build(), nil
 }
 
-// markPermitUsed records that owner has reported its call, if the operation is still unsettled. The permit stays
+// rejectLateReport returns ErrNotOwner, along with any change that the store must write despite that error.
+func (c *changeBuilder) rejectLateReport(owner Owner) (driver.Change, error) {
+	c.markPermitReported(owner)
+	if !c.write {
+		return driver.Change{}, NotOwner(c.next)
+	}
+	return c.build(), NotOwner(c.next)
+}
+
+// markPermitReported records that owner has sent its report, if the operation is still unsettled. The permit stays
 // outstanding, but the owner can no longer release it, or get its task again [C3]. Another owner's permit is left
 // alone, so that its holder can still report "not sent".
-func (c *changeBuilder) markPermitUsed(owner Owner) {
-	if owner.HoldsPermit(c.next) && !c.next.Status.Settled() {
+func (c *changeBuilder) markPermitReported(owner Owner) {
+	isFenceReassigned := owner.Fence == c.next.Fence && !owner.Owns(c.next) // after a backup was restored
+	if owner.HoldsPermit(c.next) && !isFenceReassigned && !c.next.Status.Settled() {
 		c.next.Permitted = 0
+		c.write = true
 	}
 }
 
@@ -231,11 +238,12 @@ func NotOwner(op driver.Operation) error {
 
 // Escalate escalates op to an operator, by setting its status to NeedsReconciliation. An owner uses it if it can
 // neither determine the outcome nor safely call again. It returns ErrNotOwner unless owner owns op and op is open.
+// As with Report, the store must write the returned change even then.
 func Escalate(op driver.Operation, owner Owner, reason string, now time.Time) (driver.Change, error) {
-	if !owner.Owns(op) || !op.Status.Open() {
-		return driver.Change{}, NotOwner(op)
-	}
 	c := changeBuilder{next: op, now: now}
+	if !owner.Owns(op) || !op.Status.Open() {
+		return c.rejectLateReport(owner)
+	}
 	c.escalate(owner, reason)
 	return c.build(), nil
 }

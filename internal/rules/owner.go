@@ -18,7 +18,7 @@ import (
 //   - Standing counts the outstanding permits. Only a "not sent" report releases a permit, so zero proves that no call
 //     can have taken effect.
 //   - Permitted is the fencing token of the owner that got the latest permit. It is reset when that owner reports "not
-//     sent" or "unknown", or when its late failure or provider ID is saved without settling the operation.
+//     sent" or "unknown". Any late report of that owner also resets it, unless the operation is then settled.
 
 // TakeOver gives op a new owner, with a new lease and fencing token, and logs source as the initiator. It changes
 // nothing unless op is open, its lease has expired, and it is due for recovery, so only one of several concurrent

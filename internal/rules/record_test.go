@@ -149,17 +149,53 @@ func TestNoPermitOnceTheProviderHasAcceptedTheAction(t *testing.T) { // [G7, M3]
 }
 
 // Otherwise, a retry of its attempt would get the task again, with the claim that no call was made.
-func TestOwnerOwesNoReportOnceItsReportIsSaved(t *testing.T) { // [C3]
+func TestOwnerOwesNoReportOnceItHasReported(t *testing.T) { // [C3]
 	for name, out := range map[string]rules.Outcome{
+		"a success":               {Type: rules.OutcomeSucceeded},
 		"an inconclusive failure": {Type: rules.OutcomeFailed},
 		"a pending action":        {Type: rules.OutcomeUnknown, Reason: rules.PendingReason(""), ProviderID: "re_1"},
+		"an unknown outcome":      {Type: rules.OutcomeUnknown},
+		"a call that wasn't sent": {Type: rules.OutcomeNotSent},
 	} {
-		for _, fence := range []uint64{secondOwner.Fence, secondOwner.Fence + 1} { // before and after a takeover
-			op := opWithTwoPermits(driver.Unknown, "timeout")
-			op.Fence = fence
-			change, _ := rules.Report(op, secondOwner, out, time.Second, secondOwner.Since)
-			if !change.Write || secondOwner.OwesReport(change.Next) || change.Next.Standing != op.Standing {
-				t.Errorf("after %s, with the fencing token %d, the change is %+v", name, fence, change)
+		for _, status := range []driver.Status{driver.Unknown, driver.NeedsReconciliation, driver.Conflict} {
+			for _, fence := range []uint64{secondOwner.Fence, secondOwner.Fence + 1} { // before and after a takeover
+				op := opWithTwoPermits(status, "timeout")
+				op.Fence = fence
+				wantPermits := op.Standing
+				if out.Type == rules.OutcomeNotSent && secondOwner.Owns(op) && status.Open() {
+					wantPermits--
+				}
+				change, _ := rules.Report(op, secondOwner, out, time.Second, secondOwner.Since)
+				if !change.Write || secondOwner.OwesReport(change.Next) || change.Next.Standing != wantPermits {
+					t.Errorf("after %s, in %v with the fencing token %d: got %+v", name, status, fence, change)
+				}
+			}
+		}
+	}
+}
+
+func TestFormerOwnerOwesNoReportOnceItHasTriedToEscalate(t *testing.T) { // [C3, O1]
+	op := opWithTwoPermits(driver.Unknown, "timeout")
+	op.Fence++
+	change, err := rules.Escalate(op, secondOwner, "killed", secondOwner.Since)
+	if driver.ReasonOf(err) != rules.ReasonNotOwner {
+		t.Errorf("the error is %v, want ErrNotOwner", err)
+	}
+	if !change.Write || secondOwner.OwesReport(change.Next) || change.Next.Status != op.Status {
+		t.Errorf("the change is %+v", change)
+	}
+}
+
+// After a restore, a former owner can have the same fencing token as the current one.
+func TestLateReportLeavesTheCurrentOwnersPermit(t *testing.T) { // [O1]
+	op := opWithTwoPermits(driver.Unknown, "timeout")
+	beforeRestore := secondOwner
+	beforeRestore.Since = startTime.Add(-time.Hour)
+	for _, former := range []rules.Owner{firstOwner, beforeRestore} {
+		for _, outcome := range []rules.OutcomeType{rules.OutcomeUnknown, rules.OutcomeNotSent, rules.OutcomeFailed} {
+			change, _ := rules.Report(op, former, rules.Outcome{Type: outcome}, 0, secondOwner.Since)
+			if change.Write && !secondOwner.HoldsPermit(change.Next) {
+				t.Errorf("%v from %+v ended the current owner's permit", outcome, former)
 			}
 		}
 	}

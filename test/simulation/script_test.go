@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -54,7 +55,8 @@ func (p *process) runScript(ctx context.Context, o *order, request pawl.Request)
 	}
 	_, err = s.newCommand(ctx).Report(ctx, api.OutcomeOf(outcome))
 	w.logf(o.name, "%s: task report (%v) returns %s", p.name, outcome.Type, describeError(err))
-	if err != nil || !w.faultChance(30) {
+	reportArrived := err == nil || driver.ReasonOf(err) == rules.ReasonNotOwner
+	if !reportArrived || !w.faultChance(30) {
 		return
 	}
 	again, err := server.AdmitTask(ctx, admitter.attempt)
