@@ -34,7 +34,8 @@ func (c *changeBuilder) applyObserved(out Outcome, e driver.Entry) {
 	case OutcomeUnknown:
 		effect := effectLogged
 		if c.next.Status == driver.Admitted {
-			c.next.Status, c.next.Reason, effect = driver.Unknown, out.Reason, effectApplied
+			c.next.Status, effect = driver.Unknown, effectApplied
+			c.setReason(Outcome{Reason: out.Reason})
 		}
 		c.addEntry(e, out, effect)
 	default:
@@ -98,7 +99,10 @@ func (c *changeBuilder) setReason(out Outcome) { c.next.Reason = c.reasonWithPro
 // ID is stored only in the reason, so a new reason must carry it over [G7]. The same applies to failedIDs.
 func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
 	reason := withFailedIDs(out.Reason, failedIDs(c.next.Reason))
-	return WithProviderID(reason, cmp.Or(ProviderID(c.next.Reason), out.ProviderID))
+	if id := cmp.Or(ProviderID(c.next.Reason), out.ProviderID); IsProviderID(id) {
+		return WithProviderID(reason, id)
+	}
+	return escapeSeparator(reason, providerIDSeparator)
 }
 
 // setFinalStatus records a success or failure. It increments the fencing token, so that the current owner becomes a

@@ -75,6 +75,10 @@ const failedIDSeparator = "; a failure was reported for "
 // pendingPrefix starts an operation's reason if the provider last reported the action as pending.
 const pendingPrefix = "the provider has no final outcome yet"
 
+// refundStatusPrefix starts the reason that the Python and TypeScript packages report if an action returned the record
+// of a failed or pending refund.
+const refundStatusPrefix = "the refund has the status "
+
 // CredentialsAdvice appears in an operation's reason if its last attempt failed because of the provider's credentials.
 const CredentialsAdvice = "; an operator must correct the credentials, which needs no restart"
 

@@ -211,7 +211,7 @@ func (owner Owner) hasInconclusiveFailure(op driver.Operation) bool {
 func ReportTask(
 	op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time,
 ) (driver.Change, error) {
-	if out.Type == OutcomeUnknown && isPending(out.Reason) { // [G7]
+	if out.Type == OutcomeUnknown && reportsProviderID(out.Reason) { // [G7]
 		out.ProviderID = ProviderID(out.Reason)
 	}
 	if op.Status != driver.Conflict || !out.Final() || owner.HoldsPermit(op) {

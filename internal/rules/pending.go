@@ -23,13 +23,13 @@ func ProviderID(reason string) string {
 	return id
 }
 
-// WithProviderID appends id to reason, replacing any previous ID. It truncates the text before the ID to stay within
-// MaxReason. If id is empty or invalid, it returns reason unchanged.
+// WithProviderID appends id to reason, replacing any previous ID and the text after it. It truncates the text before
+// the ID to stay within MaxReason. If id is empty or invalid, it returns reason unchanged.
 func WithProviderID(reason, id string) string {
 	if !IsProviderID(id) {
 		return reason
 	}
-	text, _ := splitReason(reason)
+	text, _, _ := strings.Cut(reason, providerIDSeparator) // readers take everything after the first one as the ID
 	end := providerIDSeparator + id
 	return truncateUTF8(text, MaxReason-len(end)) + end
 }
@@ -55,7 +55,7 @@ func withFailedIDs(reason string, ids []string) string {
 		ids = ids[1:]
 	}
 	if len(ids) == 0 {
-		return reason
+		return escapeSeparator(reason, failedIDSeparator)
 	}
 	text, providerID := splitReason(reason)
 	text, _, _ = strings.Cut(text, failedIDSeparator)
@@ -68,6 +68,17 @@ func PendingReason(note string) string { return appendCause(pendingPrefix, note)
 // isPending reports whether reason shows that the provider assigned an ID and last reported the action as pending.
 func isPending(reason string) bool {
 	return ProviderID(reason) != "" && strings.HasPrefix(reason, pendingPrefix)
+}
+
+// reportsProviderID reports whether a task's reason has a form in which the packages send the provider's ID.
+func reportsProviderID(reason string) bool {
+	return strings.HasPrefix(reason, pendingPrefix) || strings.HasPrefix(reason, refundStatusPrefix)
+}
+
+// escapeSeparator replaces the semicolon of each separator in text with a comma. An error can quote the reason of
+// another operation, whose IDs must not be read as this operation's [G7].
+func escapeSeparator(text, separator string) string {
+	return strings.ReplaceAll(text, separator, ","+strings.TrimPrefix(separator, ";"))
 }
 
 // WaitsForCredentials reports whether op is open, but blocked until an operator corrects the provider's credentials.

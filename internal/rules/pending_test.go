@@ -5,12 +5,14 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
 func TestReasonKeepsProviderID(t *testing.T) {
 	for _, reason := range []string{
 		"", "pending", strings.Repeat("é", rules.MaxReason/2), rules.WithProviderID("earlier", "re_0"),
+		"an error that quotes (" + rules.WithProviderID("another reason", "re_0") + ")",
 	} {
 		for _, id := range []string{"re_1", "SM1", strings.Repeat("a", 200)} {
 			got := rules.WithProviderID(reason, id)
@@ -21,6 +23,37 @@ func TestReasonKeepsProviderID(t *testing.T) {
 		for _, id := range []string{"", "two words", "a/b", "a\n", strings.Repeat("a", 201)} {
 			if got := rules.WithProviderID(reason, id); got != reason {
 				t.Errorf("%q was kept as an ID: %q", id, got)
+			}
+		}
+	}
+}
+
+func TestQuotedReasonAddsNoIDs(t *testing.T) { // [G7]
+	op, now := opWithTwoPermits(driver.Admitted, ""), secondOwner.Since
+	for _, text := range []string{
+		"blocked: " + rules.WithProviderID(rules.PendingReason(""), "re_0"),
+		"blocked (" + rules.WithProviderID("timeout", "re_0") + ")",
+		"blocked: timeout; a failure was reported for re_0",
+	} {
+		out := rules.Outcome{Reason: text}
+		reported, _ := rules.ReportTask(op, secondOwner, out, 0, now)
+		escalated, _ := rules.Escalate(op, secondOwner, text, now)
+		observed := rules.Observe(op, rules.Observation{Outcome: out}, true, now)
+		for _, change := range []driver.Change{reported, escalated, observed} {
+			if got := change.Next.Reason; got != strings.ReplaceAll(text, ";", ",") || rules.AwaitsProvider(got) {
+				t.Errorf("%q is stored as %q", text, got)
+			}
+		}
+	}
+}
+
+func TestPackagesReportTheProviderIDInTheReason(t *testing.T) { // [G7]
+	for _, text := range []string{rules.PendingReason(""), "the refund has the status queued, so it isn't a success"} {
+		for _, owner := range []rules.Owner{firstOwner, secondOwner} {
+			out := rules.Outcome{Reason: rules.WithProviderID(text, "re_1")}
+			change, _ := rules.ReportTask(opWithTwoPermits(driver.Admitted, ""), owner, out, 0, secondOwner.Since)
+			if got := change.Next.Reason; got != out.Reason {
+				t.Errorf("from owner %d, %q is stored as %q", owner.Fence, out.Reason, got)
 			}
 		}
 	}

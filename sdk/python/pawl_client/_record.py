@@ -42,7 +42,7 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
         if status in PENDING
         else 'raise Refused in the action, and return Found(record, status="refused") from find'
     )
-    if is_refund:
+    if is_refund:  # the server accepts the provider's ID only if the message starts with these words
         raise Invalid(f"the refund has the status {status}, so it isn't a success; {fix}")
     if status not in handler.warned_statuses:
         handler.warned_statuses.add(status)

@@ -31,6 +31,7 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
   const fix = pending.includes(status)
     ? "throw new Pending(its ID)"
     : 'throw Refused in perform, and return new Found(record, undefined, { status: "refused" }) from find';
+  // The server accepts the provider's ID only if the message starts with these words.
   if (isRefund) throw new Invalid(`the refund has the status ${status}, so it isn't a success; ${fix}`);
   if (!kind.warnedStatuses.has(status)) {
     kind.warnedStatuses.add(status);
