@@ -124,7 +124,7 @@ func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
 			return t, driver.Errorf(driver.ErrInvalid,
 				"cannot start the MCP server: %v; check the command after --, or give its full path", err)
 		}
-		if command, err := program.Command(c.Command); err == nil && command.Err != nil {
+		if command := program.Command(c.Command); command.Err != nil {
 			return t, driver.Errorf(driver.ErrInvalid, "cannot start the MCP server: %v", command.Err)
 		}
 	}

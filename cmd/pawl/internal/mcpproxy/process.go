@@ -52,10 +52,10 @@ func (conn *serverConn) startProcess(command []string) error {
 	return nil
 }
 
-func (p *process) start(command []string) error {
-	cmd, err := program.Command(command)
-	if err != nil {
-		return err
+func (p *process) start(command []string) (err error) {
+	cmd := program.Command(command)
+	if cmd.Err != nil {
+		return cmd.Err
 	}
 	cmd.Env = environment()
 	if p.input, err = cmd.StdinPipe(); err != nil {

@@ -4,8 +4,6 @@ package program
 
 import "os/exec"
 
-// Command returns the command that runs args, whose first item names the program.
-func Command(args []string) (*exec.Cmd, error) {
-	cmd := exec.Command(args[0], args[1:]...)
-	return cmd, cmd.Err
-}
+// Command returns the command that runs args, whose first item names the program. If that name isn't found on the PATH,
+// the command's Err is set, and it never starts.
+func Command(args []string) *exec.Cmd { return exec.Command(args[0], args[1:]...) }

@@ -11,21 +11,21 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Command returns the command that runs args, whose first item names the program. If that program exists but can't
+// Command returns the command that runs args, whose first item names the program. If that program is missing or can't
 // receive exactly these arguments, the command's Err is set, and it never starts.
-func Command(args []string) (*exec.Cmd, error) {
+func Command(args []string) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	if errors.Is(cmd.Err, exec.ErrDot) {
-		return nil, fmt.Errorf(`%w; put .\ before its name`, cmd.Err)
+		cmd.Err = fmt.Errorf(`%w; put .\ before its name`, cmd.Err)
 	}
 	if cmd.Err != nil {
-		return nil, cmd.Err
+		return cmd
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	path, err := exec.LookPath(cmd.Path) // adds the extension to a path such as .\deploy
 	if err != nil {
 		cmd.Err = err
-		return cmd, nil
+		return cmd
 	}
 	cmd.Path = path
 	switch windowsExtension(path) {
@@ -34,7 +34,7 @@ func Command(args []string) (*exec.Cmd, error) {
 	case ".ps1":
 		cmd.Err = errors.New("a PowerShell script can't start by itself; put powershell -File before its name")
 	}
-	return cmd, nil
+	return cmd
 }
 
 // useCommandInterpreter starts cmd.exe explicitly. Windows would start it too, but with arguments that os/exec has
