@@ -68,7 +68,7 @@ func (d *Desk) Annotate(ctx context.Context, user User, input Request, a Annotat
 			return none, errNotFound()
 		case !rules.SameAction(d.identity, known, req):
 			return none, nil
-		case a.Canceled || a.Exited:
+		case known.Operation == nil && (a.Canceled || a.Exited):
 			return d.markCanceled(known, a.Exited), nil
 		}
 		return d.markDelivered(known, a.Delivered), nil

@@ -83,6 +83,25 @@ func TestRepeatWithinOnAServerThatStoresNoDelivery(t *testing.T) { // [T3]
 	})
 }
 
+// exitsOnDelivery is a proxy that reports a delivery and its client's exit in one request.
+type exitsOnDelivery struct{ Backend }
+
+func (b exitsOnDelivery) Annotate(ctx context.Context, ask api.Ask, a api.Annotation) (api.Waiting, error) {
+	a.Exited = true
+	return b.Backend.Annotate(ctx, ask, a)
+}
+
+func TestDeliveryIsRecordedAlongWithAnExit(t *testing.T) { // [T3]
+	withFixture(t, func(w *fixture) {
+		w.wrap = func(b Backend) Backend { return exitsOnDelivery{b} }
+		w.start()
+		first := w.call("succeeded", "credit", smallCredit)
+		w.advanceTime(2 * time.Hour)
+		w.start()
+		w.equal("the request", w.call("succeeded", "credit", smallCredit).id, first.id+"/2")
+	})
+}
+
 func TestResolvedSuccessIsStillUndelivered(t *testing.T) { // [T3]
 	withFixture(t, func(w *fixture) {
 		w.respond(nil, errors.New("the connection was lost"))
