@@ -48,11 +48,13 @@ type storeCollector struct {
 type storeFacts struct {
 	up       bool
 	problems int
-	counted  bool // the fields below are set
 
+	hasOperationCounts bool
 	driver.Facts
-	backlog access.Backlog
 	overdue time.Duration // how far the purge is behind
+
+	hasBacklog bool
+	backlog    access.Backlog
 }
 
 func newStoreCollector(store driver.Store) *storeCollector {
@@ -134,7 +136,14 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	if facts.responded() {
 		send(s.problems, prometheus.GaugeValue, float64(facts.problems))
 	}
-	if !facts.counted { // omit the other gauges instead of reporting stale values
+	if facts.hasBacklog {
+		send(s.pendingApprovals, prometheus.GaugeValue, float64(facts.backlog.Waiting))
+		send(s.oldestPendingApproval, prometheus.GaugeValue, facts.backlog.Oldest.Seconds())
+		send(s.expiring, prometheus.GaugeValue, float64(facts.backlog.Expiring))
+		send(s.expired, prometheus.GaugeValue, float64(facts.backlog.Expired))
+		send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
+	}
+	if !facts.hasOperationCounts { // omit the other gauges instead of reporting stale values
 		return
 	}
 	send(s.open, prometheus.GaugeValue, float64(facts.Unsettled-facts.Waiting))
@@ -148,11 +157,6 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	send(s.needsReconciliation, prometheus.GaugeValue, float64(facts.Waiting))
 	send(s.oldestNeedsReconciliation, prometheus.GaugeValue, facts.OldestWaiting.Seconds())
 	send(s.purgeLag, prometheus.GaugeValue, facts.overdue.Seconds())
-	send(s.pendingApprovals, prometheus.GaugeValue, float64(facts.backlog.Waiting))
-	send(s.oldestPendingApproval, prometheus.GaugeValue, facts.backlog.Oldest.Seconds())
-	send(s.expiring, prometheus.GaugeValue, float64(facts.backlog.Expiring))
-	send(s.expired, prometheus.GaugeValue, float64(facts.backlog.Expired))
-	send(s.undelivered, prometheus.GaugeValue, float64(facts.backlog.Undelivered))
 }
 
 // readCachedFacts caches the result of readFacts for storeCacheTTL.
@@ -176,11 +180,9 @@ func (s *storeCollector) readFacts() storeFacts {
 		return f
 	}
 	f.Facts, f.overdue, err = access.Check(ctx, s.store)
-	if err != nil {
-		return f
-	}
+	f.hasOperationCounts = err == nil
 	f.backlog, err = access.CountBacklog(ctx, s.store, time.Hour)
-	f.counted = err == nil
+	f.hasBacklog = err == nil
 	return f
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/memstore"
 )
 
 func TestStoreState(t *testing.T) {
@@ -142,4 +143,23 @@ pawl_approvals_waiting_oldest_seconds{realm="shop"} 2700
 pawl_notices_undelivered{realm="shop"} 1
 `)
 	})
+}
+
+// A backlogFailingStore can count operations, but not approval requests.
+type backlogFailingStore struct{ *memstore.Store }
+
+func (backlogFailingStore) CountWaiting(context.Context) (int, time.Duration, error) {
+	return 0, 0, driver.ErrUnavailable
+}
+
+func TestFailedBacklogCountOmitsOnlyItsOwnGauges(t *testing.T) {
+	store, err := memstore.New(&memstore.Options{Realm: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	telemetry := New(backlogFailingStore{store})
+	wantMetrics(t, scrape(t, telemetry, "pawl_approvals", "pawl_notices", "pawl_operations_stalled", "pawl_store_up"), `
+pawl_operations_stalled{realm="shop"} 0
+pawl_store_up{realm="shop"} 1
+`)
 }
