@@ -13,13 +13,17 @@ import (
 
 func mcpFlows() []flow {
 	return []flow{
-		{name: "mcp", setup: startMCP, onPoll: (*run).approve, play: callTool, want: ok, credits: 1},
-		{name: "mcp-denied", setup: startMCP, onPoll: (*run).deny, play: callTool, want: declined},
+		{name: "mcp", setup: startMCP, onPoll: (*run).approve, play: callTool, scans: true, want: ok, credits: 1},
+		{name: "mcp-denied", setup: startMCP, onPoll: (*run).deny, play: callTool, scans: true, want: declined},
 	}
 }
 
 // startMCP serves the run's tool. pawl mcp starts in the first call, so that faults also reach its first requests.
+//
+// The run gets its own server, because pawl mcp reads its caller's earlier requests at startup. On a shared server,
+// other runs would determine how long that takes, and which request a planned fault hits.
 func startMCP(r *run) {
+	r.server = startServer(r.t, r.server.binary)
 	tools := mcp.NewServer(&mcp.Implementation{Name: "billing"}, nil)
 	tool := &mcp.Tool{Name: "create_credit", InputSchema: map[string]any{"type": "object"}}
 	tools.AddTool(tool, func(context.Context, *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
@@ -35,7 +39,7 @@ func startMCP(r *run) {
 var notFinalForAgent = regexp.MustCompile(`(?i)again with the same arguments|outcome .*(is unknown|isn't known)`)
 
 func callTool(r *run) {
-	// Once the agent has the result and another run's call has succeeded, an identical call is a new action by design.
+	// An agent doesn't retry a call whose result it has received.
 	if r.last.code == ok {
 		return
 	}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // nginx decodes %2F if proxy_pass has a path. Pawl then responds with "no such call" to the read of a request whose ID
 // has a slash, exactly as a server without approvals does [C1].
 func TestRunComparesTheCommandBehindAProxyThatDecodesSlashes(t *testing.T) {
 	needtest.Programs(t, "/bin/sh")
-	s := startServer(t)
+	s := startServer(t, releasedtest.BuildCurrent(t))
 	target, err := url.Parse(s.url)
 	must.Succeed(t, err)
 	r := newRun(t, s, flow{kind: clientKind}, nil, plan{})

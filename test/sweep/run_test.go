@@ -36,6 +36,8 @@ type flow struct {
 	serial bool
 	// callsTwice is for a client that starts a second public call after it has reported the outcome.
 	callsTwice bool
+	// scans is for a client that retries its first reads in the background, and meanwhile returns their last error.
+	scans bool
 }
 
 // run is one execution of a flow, with its own ID, provider count, and proxy.
@@ -144,6 +146,9 @@ func (r *run) call(v verdicts, do func() result) bool {
 	})
 	if r.ctx.Err() != nil {
 		r.t.Fatal("the call didn't end")
+	}
+	if r.flow.scans && len(r.proxy.plan.faults) > 1 && !o.wroteOrPolled && !o.code.isFinal() {
+		o.rejectStatus = 0 // the call reported the lost response, while the rejected retry was still in flight
 	}
 	o.credits = r.credits()
 	// The packages return "done" for an action that they performed even if its report failed, and keep retrying the

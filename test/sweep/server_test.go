@@ -61,7 +61,7 @@ request: {path: "/{{details.run}}", idempotency_key: none, json: {run: "{{detail
 record: {result: id, details: {run: run}}
 `
 
-// server is the pawl serve that all runs share, with the files that the clients need.
+// server is a pawl serve that runs can share, with the files that the clients need.
 type server struct {
 	root, binary, dir, url string
 
@@ -73,10 +73,10 @@ type server struct {
 	project string // of the TypeScript clients
 }
 
-func startServer(t *testing.T) *server {
+func startServer(t *testing.T, binary string) *server {
 	s := &server{root: releasedtest.Root(t), dir: t.TempDir(), transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 	t.Cleanup(s.transport.CloseIdleConnections)
-	s.binary = releasedtest.BuildCurrent(t)
+	s.binary = binary
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := filepath.Base(r.URL.Path)
 		credit(t, filepath.Join(s.dir, id))

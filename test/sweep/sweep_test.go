@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 const (
@@ -34,7 +35,7 @@ type sweep struct {
 
 func TestClientsReportCorrectlyUnderFaults(t *testing.T) {
 	s := &sweep{
-		server: startServer(t),
+		server: startServer(t, releasedtest.BuildCurrent(t)),
 		seed:   cmp.Or(os.Getenv("PAWL_SEED"), "1"),
 		slots:  make(chan struct{}, concurrentRuns),
 		counts: map[string]map[string]int{},
