@@ -103,11 +103,15 @@ func (o *order) findCause(faultLog *timeline, lease func(instance string) time.D
 }
 
 // possiblePermitHolders returns the ownerships that may have an outstanding call permit. The row identifies the
-// ownership, unless a lookup cleared that field.
+// ownership, unless a report cleared that field. After a late "not sent", the log identifies it.
 func (o *order) possiblePermitHolders(record *Record) []ownership {
 	var all []ownership
 	current := ownership{from: record.Row.CreatedAt}
+	permitted := record.Row.Permitted
 	for _, e := range record.Log {
+		if record.Row.Permitted == 0 && e.Type == "report" && e.Outcome == "not sent" && e.Fence < current.fence {
+			permitted = e.Fence
+		}
 		if e.Type == "takeover" {
 			current.until = e.At
 			all = append(all, current)
@@ -117,7 +121,7 @@ func (o *order) possiblePermitHolders(record *Record) []ownership {
 	if all == nil {
 		return nil // The first owner gave up by itself.
 	}
-	if permitted := record.Row.Permitted; permitted != 0 {
+	if permitted != 0 {
 		i := slices.IndexFunc(all, func(s ownership) bool { return s.fence == permitted })
 		return []ownership{all[max(i, 0)]}
 	}
@@ -289,5 +293,16 @@ func TestDoubtAfterTakeoverByRequest(t *testing.T) {
 		if got := o.findCause(faultLog, func(string) time.Duration { return 10 * time.Second }); got != want {
 			t.Errorf("%s was killed: got %q, want %q", killed, got, want)
 		}
+	}
+}
+
+func TestLateNotSentIdentifiesThePermitHolder(t *testing.T) {
+	record := &Record{Log: []driver.Entry{
+		{Type: "takeover", Fence: 2},
+		{Type: "takeover", Fence: 3},
+		{Type: "report", Fence: 2, Outcome: "not sent"},
+	}}
+	if got := new(order).possiblePermitHolders(record); len(got) != 1 || got[0].fence != 2 {
+		t.Errorf("got %+v, want only the owner with the fencing token 2", got)
 	}
 }
