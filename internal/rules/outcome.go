@@ -193,8 +193,7 @@ func (c *changeBuilder) rejectLateReport(owner Owner) (driver.Change, error) {
 // outstanding, but the owner can no longer release it, or get its task again [C3]. Another owner's permit is left
 // alone, so that its holder can still report "not sent".
 func (c *changeBuilder) markPermitReported(owner Owner) {
-	isFenceReassigned := owner.Fence == c.next.Fence && !owner.Owns(c.next) // after a backup was restored
-	if owner.HoldsPermit(c.next) && !isFenceReassigned && !c.next.Status.Settled() {
+	if owner.HoldsPermit(c.next) && !c.next.Status.Settled() {
 		c.next.Permitted = 0
 		c.write = true
 	}

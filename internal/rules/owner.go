@@ -18,7 +18,8 @@ import (
 //   - Standing counts the outstanding permits. Only a "not sent" report releases a permit, so zero proves that no call
 //     can have taken effect.
 //   - Permitted is the fencing token of the owner that got the latest permit. It is reset when that owner reports "not
-//     sent" or "unknown". Any late report of that owner also resets it, unless the operation is then settled.
+//     sent" or "unknown". A late report of that owner also resets it, unless the operation is then settled, or the
+//     report is a success with another amount or currency.
 
 // TakeOver gives op a new owner, with a new lease and fencing token, and logs source as the initiator. It changes
 // nothing unless op is open, its lease has expired, and it is due for recovery, so only one of several concurrent
@@ -71,7 +72,10 @@ func Confirm(op driver.Operation, owner Owner, provider timings.Provider, now ti
 
 // HoldsPermit reports whether op's latest call permit belongs to this owner, and can still be released.
 func (owner Owner) HoldsPermit(op driver.Operation) bool {
-	return op.Standing > 0 && op.Permitted == owner.Fence
+	// After a restore, two owners can have the same fencing token. The row tells them apart only until the next
+	// takeover. From then on, only driver.ManyStanding keeps the earlier owner's failure from settling the operation.
+	isFenceReassigned := owner.Fence == op.Fence && !owner.Owns(op)
+	return op.Standing > 0 && op.Permitted == owner.Fence && !isFenceReassigned
 }
 
 // OwesReport reports whether the operation still waits for this owner to report an outcome.

@@ -200,3 +200,19 @@ func TestLateReportLeavesTheCurrentOwnersPermit(t *testing.T) { // [O1]
 		}
 	}
 }
+
+func TestOwnerFromBeforeARestoreCannotReportOnTheCurrentOwnersCall(t *testing.T) { // [C3, O1]
+	op := opWithTwoPermits(driver.Unknown, "timeout")
+	op.Standing = 1
+	beforeRestore := secondOwner
+	beforeRestore.Since = startTime.Add(-time.Hour)
+
+	change, _ := rules.Report(op, beforeRestore, rules.Outcome{Type: rules.OutcomeNotSent}, 0, secondOwner.Since)
+	if len(change.Entries) > 0 {
+		t.Errorf("the log claims that the current owner made no call: %+v", change.Entries)
+	}
+	change, _ = rules.Report(op, beforeRestore, rules.Outcome{Type: rules.OutcomeFailed}, 0, secondOwner.Since)
+	if change.Next.Status != op.Status {
+		t.Errorf("the status is %v, although the current owner's call can succeed", change.Next.Status)
+	}
+}
