@@ -98,11 +98,13 @@ func (c *changeBuilder) setReason(out Outcome) { c.next.Reason = c.reasonWithPro
 // reasonWithProviderID returns out's reason, followed by the first ID that the provider reported for the operation. The
 // ID is stored only in the reason, so a new reason must carry it over [G7]. The same applies to failedIDs.
 func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
-	reason := withFailedIDs(out.Reason, failedIDs(c.next.Reason))
-	if id := cmp.Or(ProviderID(c.next.Reason), out.ProviderID); IsProviderID(id) {
-		return WithProviderID(reason, id)
+	id := cmp.Or(ProviderID(c.next.Reason), out.ProviderID)
+	text := out.Reason
+	if IsProviderID(id) {
+		text, _ = splitReason(text) // a package's reason already ends with an ID
 	}
-	return escapeSeparator(reason, providerIDSeparator)
+	text = escapeSeparator(text, providerIDSeparator)
+	return WithProviderID(withFailedIDs(text, failedIDs(c.next.Reason)), id)
 }
 
 // setFinalStatus records a success or failure. It increments the fencing token, so that the current owner becomes a

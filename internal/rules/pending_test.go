@@ -58,3 +58,18 @@ func TestPackagesReportTheProviderIDInTheReason(t *testing.T) { // [G7]
 		}
 	}
 }
+
+func TestQuotedReasonKeepsTheStoredIDs(t *testing.T) { // [G7]
+	const ids = "; a failure was reported for re_1; the provider's ID is re_1"
+	for _, text := range []string{
+		"blocked; the provider's ID is re_9",
+		"blocked; the provider's ID is re_9 (HTTP 502)",
+		"blocked; a failure was reported for re_9; the provider's ID is re_9 (HTTP 502)",
+	} {
+		op := opWithTwoPermits(driver.Unknown, "timeout"+ids)
+		change, _ := rules.Report(op, secondOwner, rules.Outcome{Reason: text}, 0, secondOwner.Since)
+		if got := change.Next.Reason; !strings.HasSuffix(got, ids) || rules.ProviderID(got) != "re_1" {
+			t.Errorf("%q is stored as %q", text, got)
+		}
+	}
+}
