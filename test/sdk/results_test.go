@@ -93,6 +93,14 @@ func refundStatuses() []scenario {
 				w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true}, call))
 			},
 		},
+		{
+			name: "a nested pending refund is never called again", kind: kindConfig{idempotent: true},
+			play: func(w *fixture) {
+				w.provider.stubCalls("find", fixedReply(command{Do: "return"}))
+				call := w.provider.refundThen(command{Do: "return", Value: details{"refund": bare("pending").Value}})
+				w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true}, call))
+			},
+		},
 		{name: "an error that is returned instead of raised isn't a success", play: func(w *fixture) {
 			call := w.provider.refundThen(command{Do: "return a refusal"})
 			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, call))

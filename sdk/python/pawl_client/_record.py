@@ -32,8 +32,7 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
     words = set(re.split(r"[._-]", handler.kind))
     is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
-    nested = record.get("refund")
-    status = _status_of(nested if is_refund and isinstance(nested, Mapping) else record)
+    status = _status_of(unwrap_refund(record) if is_refund else record)
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return
@@ -49,6 +48,12 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
         log.warning(
             "pawl: a record of %s counts as done with the status %s; if it isn't, %s", handler.kind, status, fix
         )
+
+
+def unwrap_refund(record: Mapping[str, object]) -> Mapping[str, object]:
+    """Returns the refund that is nested in record, or record itself if there is none."""
+    nested = record.get("refund")
+    return nested if isinstance(nested, Mapping) else record
 
 
 def _status_of(record: Mapping[str, object]) -> str:

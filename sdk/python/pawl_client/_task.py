@@ -12,7 +12,7 @@ from ._clock import Stopwatch
 from ._errors import Invalid
 from ._handler import Call, Found, Handler, NotSent, Pending, Refused
 from ._json import JSON, copy_details, decode_result, encode_result, sanitize_reason, to_serializable
-from ._record import check_status
+from ._record import check_status, unwrap_refund
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation_status
@@ -79,7 +79,7 @@ def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
         check_status(handler, task.details, record)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
-        return _pending_outcome(record.get("id"), str(error))
+        return _pending_outcome(unwrap_refund(record).get("id") or record.get("id"), str(error))
     return success
 
 

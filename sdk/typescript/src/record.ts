@@ -22,7 +22,7 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
   const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
-  const status = statusOf(isRefund && isRecord(record.refund) ? record.refund : record);
+  const status = statusOf(isRefund ? unwrapRefund(record) : record);
   const isGoal =
     status === statusOf(details) ||
     (canceled.includes(status) && kindHas("cancel", "void")) ||
@@ -37,6 +37,11 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
     kind.warnedStatuses.add(status);
     session.warn(`a record of ${kind.name} counts as done with the status ${status}; if it isn't, ${fix}`);
   }
+}
+
+/** Returns the refund that is nested in record, or record itself if there is none. */
+export function unwrapRefund(record: Details): Details {
+  return isRecord(record.refund) ? record.refund : record;
 }
 
 function statusOf(record: Details): string {
