@@ -50,13 +50,19 @@ func (d *Desk) buildWarnings(
 	if err != nil {
 		return nil, err
 	}
+	shortlists := map[action][]driver.Match{}
+	for a, rows := range found.rows {
+		shortlists[a] = shortlist(slices.Collect(maps.Values(rows)))
+	}
 	cache := map[driver.OperationID]driver.Known{}
 	for _, known := range list {
 		req := known.Request
-		rows := maps.Clone(found.rows[actionOf(req)])
-		delete(rows, req.ID)
-		chosen := chooseShown(slices.Collect(maps.Values(rows)))
+		rows := found.rows[actionOf(req)]
+		chosen := chooseShown(shortlists[actionOf(req)], req.ID)
 		w := &duplicateWarning{more: len(rows) - len(chosen), since: found.since}
+		if _, foundItself := rows[req.ID]; foundItself {
+			w.more--
+		}
 		for _, id := range chosen {
 			other, ok := cache[id]
 			if !ok {
@@ -83,20 +89,40 @@ func (w *duplicateWarning) add(known driver.Known, a action) {
 	}
 }
 
-// chooseShown returns the IDs of up to maxShownDuplicates rows. It picks round-robin among the statuses, newest first,
-// so that a requester can't push a denial or a success out of the warning with many new requests.
-func chooseShown(rows []driver.Match) (chosen []driver.OperationID) {
+// A matchCategory groups the duplicates that compete for a place in a warning.
+type matchCategory struct {
+	status driver.Status
+	lapsed bool // withdrawn or expired, as opposed to revoked by an approver or operator
+}
+
+func categoryOf(m driver.Match) matchCategory {
+	return matchCategory{status: m.Status, lapsed: m.SettledBy == revokedByRequester || m.SettledBy == revokedByPawl}
+}
+
+// shortlist returns those rows of one action that any of its warnings can show, newest first. It modifies rows. The
+// requests on a page share the result, so that many copies of an action are sorted only once.
+func shortlist(rows []driver.Match) (kept []driver.Match) {
+	const maxPerCategory = maxShownDuplicates + 1 // one can be the request itself
 	slices.SortFunc(rows, func(a, b driver.Match) int { return rules.NewestFirst(a.Position, b.Position) })
-	type category struct {
-		status driver.Status
-		lapsed bool // withdrawn or expired, as opposed to revoked by an approver or operator
+	taken := map[matchCategory]int{}
+	for _, m := range rows {
+		if category := categoryOf(m); taken[category] < maxPerCategory {
+			taken[category]++
+			kept = append(kept, m)
+		}
 	}
-	taken := map[category]int{}
+	return kept
+}
+
+// chooseShown returns the IDs of up to maxShownDuplicates rows other than self. It picks round-robin among the
+// categories, so that a requester can't push a denial or a success out of the warning with many new requests.
+func chooseShown(newestFirst []driver.Match, self driver.OperationID) (chosen []driver.OperationID) {
+	rows := slices.DeleteFunc(slices.Clone(newestFirst), func(m driver.Match) bool { return m.ID == self })
+	taken := map[matchCategory]int{}
 	round := map[driver.OperationID]int{}
 	for _, m := range rows {
-		s := category{status: m.Status, lapsed: m.SettledBy == revokedByRequester || m.SettledBy == revokedByPawl}
-		round[m.ID] = taken[s]
-		taken[s]++
+		round[m.ID] = taken[categoryOf(m)]
+		taken[categoryOf(m)]++
 	}
 	slices.SortStableFunc(rows, func(a, b driver.Match) int { return cmp.Compare(round[a.ID], round[b.ID]) })
 	for _, m := range rows[:min(len(rows), maxShownDuplicates)] {
