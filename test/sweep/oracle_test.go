@@ -56,6 +56,8 @@ type observation struct {
 	credits   int
 	isPackage bool
 	isRetry   bool // by the user, after the faults
+
+	hasBackgroundRetry bool // the second fault can hit a retry of a read, and the call doesn't wait for that retry
 }
 
 // judge returns the violation in one call, or "". exempt reports that the call kept its final error for a 3xx or 4xx at
@@ -69,6 +71,8 @@ func (o observation) judge() (violation string, exempt bool) {
 		return "", false
 	case o.ranAlready && claimsNoRunYet.MatchString(o.text):
 		return falseFinal, false
+	case !o.code.isFinal() && o.hasBackgroundRetry: // the call can report either of the two faults
+		return "", false
 	case !o.code.isFinal() && o.rejectStatus != 0: // a wrong URL or token must not look retryable
 		return changedError, false
 	case !o.code.isFinal() || isTrue && o.rejectStatus == 0:

@@ -147,9 +147,7 @@ func (r *run) call(v verdicts, do func() result) bool {
 	if r.ctx.Err() != nil {
 		r.t.Fatal("the call didn't end")
 	}
-	if r.flow.scans && len(r.proxy.plan.faults) > 1 && !o.wroteOrPolled && !o.code.isFinal() {
-		o.rejectStatus = 0 // the call reported the lost response, while the rejected retry was still in flight
-	}
+	o.hasBackgroundRetry = r.flow.scans && len(r.proxy.plan.faults) > 1 && !o.wroteOrPolled
 	o.credits = r.credits()
 	// The packages return "done" for an action that they performed even if its report failed, and keep retrying the
 	// report.
