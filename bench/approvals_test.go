@@ -41,9 +41,13 @@ func BenchmarkApprovals(b *testing.B) {
 	b.Run("requests", func(b *testing.B) {
 		lines := []string{"| speed of the first page with 100,000 requests, against 1,000 | 1 caller |", "|---|---|"}
 		for _, engine := range []string{"PostgreSQL", "SQLite"} {
-			for stage, name := range []string{"none pending", "all pending"} {
-				lines = append(lines, ratios(b, engine+", "+name, 10,
-					firstPage(b, server, engine, 1000, stage), firstPage(b, server, engine, 100_000, stage), 1))
+			for _, mix := range []requestMix{
+				{name: "none pending"},
+				{name: "all pending", stage: 1},
+				{name: "all pending and identical", stage: 1, identical: true},
+			} {
+				lines = append(lines, ratios(b, engine+", "+mix.name, 10,
+					firstPage(b, server, engine, 1000, mix), firstPage(b, server, engine, 100_000, mix), 1))
 			}
 		}
 		writeSection(b, "requests", lines...)
@@ -82,17 +86,34 @@ func newGateOn(b *testing.B, server *pgtest.Server, engine string, approvalTable
 	return postgresGate(b, dsn, pgstore.Options{})
 }
 
-// firstPage lists a store with n older copies of one request, at the stage 1 for waiting or 0 for expired.
-func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int) *bench.Workload {
+// A requestMix describes the requests in a store.
+type requestMix struct {
+	name      string
+	stage     int  // 1 for pending, or 0 for expired
+	identical bool // whether all requests are duplicates of each other
+}
+
+// recordSQL returns the expression for a copy's record. random is the database's expression for a random text.
+func (m requestMix) recordSQL(random string) string {
+	if m.identical {
+		return "record"
+	}
+	return fmt.Sprintf("replace(record, '%s', %s)", bench.NewCredit().Account, random)
+}
+
+// firstPage lists a store with one request and n older ones.
+func firstPage(b *testing.B, server *pgtest.Server, engine string, n int, mix requestMix) *bench.Workload {
 	ctx, dsn, bob := b.Context(), server.Database(b), bench.Alice()
 	bob.Principal = "bob"
-	p := newGateOn(b, server, "SQLite", true)
+	path := filepath.Join(diskTempDir(b), "pawl.db")
+	store, err := sqlitestore.Open(ctx, path, nil)
+	p := newGate(b, store, err)
 	if engine != "SQLite" {
 		p = postgresGate(b, dsn, pgstore.Options{})
 	}
 	desk, err := approvals.New(ctx, p.Gate, approvals.Rule{
 		Kind:         bench.NewCredit().Kind(),
-		AnswerWithin: time.Microsecond + time.Duration(stage)*time.Hour,
+		AnswerWithin: time.Microsecond + time.Duration(mix.stage)*time.Hour,
 	})
 	must.Succeed(b, err)
 	if _, err := desk.Ask(ctx, approvals.Request{
@@ -101,19 +122,21 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n, stage int)
 		b.Fatal(err)
 	}
 	const copies = `WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < %d) INSERT INTO %s
-		SELECT %s, kind, identity_provider, tenant, principal, asked_at - n * %s, epoch, %d, stage_until, notice_at, notice_failed, record FROM %[2]s, c`
+		SELECT %s, kind, identity_provider, tenant, principal, asked_at - n * %s, epoch, %d, stage_until, notice_at, notice_failed, %s FROM %[2]s, c`
 	if file, ok := p.Gate.Store().(*sqlitestore.Store); ok {
 		for range n / 1000 { // a transaction has a time limit
 			must.Succeed(b, file.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
 				_, err := tx.ExecContext(ctx,
-					fmt.Sprintf(copies, 1000,
-						"pawl_requests", "randomblob(16)", "1000, answer_by", stage)+" WHERE pawl_requests.rowid = 1")
+					fmt.Sprintf(copies, 1000, "pawl_requests", "randomblob(16)", "1000, answer_by",
+						mix.stage, mix.recordSQL("hex(randomblob(16))"))+" WHERE pawl_requests.rowid = 1")
 				return err
 			}))
 		}
+		must.Succeed(b, sqlitestore.Migrate(ctx, path, nil)) // indexes the copies
 	} else {
 		connect(b, dsn, fmt.Sprintf(copies, n,
-			"pawl.requests", "gen_random_uuid()", "interval '1 ms', answer_by, approved_at", stage))
+			"pawl.requests", "gen_random_uuid()", "interval '1 ms', answer_by, approved_at",
+			mix.stage, mix.recordSQL("gen_random_uuid()::text")))
 	}
 	return &bench.Workload{Do: func(ctx context.Context, _ int) error {
 		page, _, err := desk.List(ctx, bob, approvals.Filter{})
