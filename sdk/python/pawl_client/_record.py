@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 
 from ._errors import Invalid
 from ._handler import Handler
-from ._json import JSON
+from ._json import JSON, to_serializable
 from ._session import log
 
 # Statuses that are the goal of a kind whose name has one of these verbs.
@@ -53,6 +54,8 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
 def unwrap_refund(record: Mapping[str, object]) -> Mapping[str, object]:
     """Returns the refund that is nested in record, or record itself if there is none."""
     nested = record.get("refund")
+    with suppress(Exception):  # an object that can't be converted has no status to check
+        nested = to_serializable(nested)
     return nested if isinstance(nested, Mapping) else record
 
 

@@ -375,6 +375,16 @@ called.wait()
             with self.subTest(kind=kind, record=record), expectations[want]:
                 check_status(handler, {}, record)
 
+    def test_nested_refund_can_be_an_object(self) -> None:
+        handler = Handler("refund.create", lambda call: None, None, 1, False)
+        for refund in (
+            dataclasses.make_dataclass("Refund", ["status"])("failed"),
+            SimpleNamespace(to_dict=lambda: {"status": "failed"}),
+            SimpleNamespace(model_dump=lambda mode: {"status": "failed"}),
+        ):
+            with self.subTest(refund=refund), self.assertRaisesRegex(Invalid, "status failed"):
+                check_status(handler, {}, {"refund": refund})
+
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])
         pairs = itertools.product(table["values"], table["values"], (True, False))
