@@ -3,6 +3,7 @@
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from enum import Enum
 
 from ._errors import Invalid
 from ._handler import Handler
@@ -23,13 +24,11 @@ PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
 ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")
 
 
-def check_status(handler: Handler, details: JSON, record: object) -> None:
+def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) -> None:
     """Raises Invalid if record is a refund that has failed or is pending.
 
     For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
     """
-    if not isinstance(record, Mapping):
-        return
     words = set(re.split(r"[._-]", handler.kind))
     is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
@@ -53,10 +52,20 @@ def check_status(handler: Handler, details: JSON, record: object) -> None:
 
 def unwrap_refund(record: Mapping[str, object]) -> Mapping[str, object]:
     """Returns the refund that is nested in record, or record itself if there is none."""
-    nested = record.get("refund")
-    with suppress(Exception):  # an object that can't be converted has no status to check
-        nested = to_serializable(nested)
-    return nested if isinstance(nested, Mapping) else record
+    return as_record(record.get("refund")) or record
+
+
+def as_record(value: object) -> Mapping[str, object]:
+    """Returns the fields of value that identify a refund and its status, even if value can't be encoded as JSON."""
+    with suppress(Exception):
+        value = to_serializable(value)
+    if isinstance(value, Mapping):
+        return value
+    record = {}
+    for name in ("id", "object", "type", "status", "state", "refund"):
+        with suppress(Exception):  # a property can raise any error
+            record[name] = getattr(value, name)
+    return record
 
 
 def _status_of(record: Mapping[str, object]) -> str:
@@ -65,4 +74,6 @@ def _status_of(record: Mapping[str, object]) -> str:
 
 def _text(record: Mapping[str, object], name: str) -> str:
     value = record.get(name)
+    if isinstance(value, Enum):
+        value = value.value if isinstance(value.value, str) else value.name
     return value.lower() if isinstance(value, str) else ""

@@ -11,8 +11,8 @@ from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
 from ._handler import Call, Found, Handler, NotSent, Pending, Refused
-from ._json import JSON, copy_details, decode_result, encode_result, sanitize_reason, to_serializable
-from ._record import check_status, unwrap_refund
+from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
+from ._record import as_record, check_status, unwrap_refund
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation_status
@@ -73,14 +73,13 @@ def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
         reason = f"the function returned {type(value).__name__}; it must raise Pending, Refused, or NotSent"
         log.warning("pawl: operation %s: %s", task.id, reason)
         return outcome("unknown", reason)
-    success = _success_outcome(task, value)
-    record = value if isinstance(value, dict) else decode_result(success.get("result", ""))
+    record = as_record(value)
     try:
         check_status(handler, task.details, record)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
         return _pending_outcome(unwrap_refund(record).get("id") or record.get("id"), str(error))
-    return success
+    return _success_outcome(task, value)
 
 
 def _pending_outcome(provider_id: object = "", reason: str = PENDING) -> JSON:

@@ -13,12 +13,13 @@ const pending = ["pending", "processing", "in_progress", "queued", "requires_act
 const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;
 
 /**
- * Throws Invalid if record is a refund that has failed or is pending.
+ * Throws Invalid if value is a refund that has failed or is pending.
  *
  * For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
  */
-export function checkStatus(session: Session, kind: Kind, details: Details, record: unknown): void {
-  if (!isRecord(record)) return;
+export function checkStatus(session: Session, kind: Kind, details: Details, value: unknown): void {
+  const record = asRecord(value);
+  if (!record) return;
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
   const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
@@ -41,7 +42,17 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
 
 /** Returns the refund that is nested in record, or record itself if there is none. */
 export function unwrapRefund(record: Details): Details {
-  return isRecord(record.refund) ? record.refund : record;
+  return asRecord(record.refund) ?? record;
+}
+
+/** Returns the fields of value, even if only a Map or toJSON exposes them, or undefined if value isn't a record. */
+export function asRecord(value: unknown): Details | undefined {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
+  if (value instanceof Map) return Object.fromEntries(value);
+  const record = value as Details;
+  if (statusOf(record) || record.refund || typeof record.toJSON !== "function") return record;
+  const fields: unknown = record.toJSON();
+  return isRecord(fields) ? fields : undefined;
 }
 
 function statusOf(record: Details): string {

@@ -4,7 +4,7 @@ import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
 import { type Call, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
 import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
-import { checkStatus, unwrapRefund } from "./record.js";
+import { asRecord, checkStatus, unwrapRefund } from "./record.js";
 import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperationStatus } from "./shapes.js";
@@ -112,10 +112,10 @@ function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknow
   try {
     checkStatus(session, kind, task.terms.intent.details, value);
   } catch (error) {
-    // Any other error comes from a getter, and only means that the result isn't JSON.
+    // Any other error comes from a getter or toJSON, and only means that the result isn't JSON.
     if (error instanceof Invalid) {
       session.warn(`operation ${task.id}: ${error.message}`);
-      const record = value as Details;
+      const record = asRecord(value) ?? {};
       return pendingOutcome(unwrapRefund(record).id || record.id, error.message);
     }
   }

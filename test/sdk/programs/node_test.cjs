@@ -226,3 +226,20 @@ test("only a refund's status is an error", () => {
     assert.equal(warnings.length, want === "warning" ? 1 : 0, name);
   }
 });
+
+test("a failed refund of any type isn't a success", () => {
+  const { checkStatus } = require("./node_modules/pawl-client/dist/record.js");
+  const types = [
+    (fields) => Object.create(fields),
+    (fields) => ({ toJSON: () => fields }),
+    (fields) => ({ ...fields, toJSON: () => "re_1" }),
+    (fields) => ({ ...fields, [Symbol.toStringTag]: "Refund" }),
+    (fields) => new Map(Object.entries(fields)),
+  ];
+  for (const create of types) {
+    const refund = create({ status: "failed" });
+    for (const value of [refund, { refund }, create({ refund })]) {
+      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, value), Invalid, String(create));
+    }
+  }
+});

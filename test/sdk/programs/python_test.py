@@ -17,9 +17,11 @@ import threading
 import time
 import unittest
 import uuid
+from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from decimal import Decimal
+from enum import Enum
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
@@ -32,6 +34,7 @@ from pawl_client._connection import Connection
 from pawl_client._handler import Handler
 from pawl_client._json import agrees
 from pawl_client._record import check_status
+from pawl_client._task import _returned_outcome
 
 KIND = "python.once"
 TIMEOUT = 100
@@ -375,15 +378,36 @@ called.wait()
             with self.subTest(kind=kind, record=record), expectations[want]:
                 check_status(handler, {}, record)
 
-    def test_nested_refund_can_be_an_object(self) -> None:
+    def test_failed_refund_of_any_type_is_not_a_success(self) -> None:
         handler = Handler("refund.create", lambda call: None, None, 1, False)
-        for refund in (
-            dataclasses.make_dataclass("Refund", ["status"])("failed"),
-            SimpleNamespace(to_dict=lambda: {"status": "failed"}),
-            SimpleNamespace(model_dump=lambda mode: {"status": "failed"}),
-        ):
-            with self.subTest(refund=refund), self.assertRaisesRegex(Invalid, "status failed"):
-                check_status(handler, {}, {"refund": refund})
+        task = SimpleNamespace(id="op", details={})
+        fields = {"id": "re_1", "status": "failed"}
+        model = dataclasses.make_dataclass("Refund", [*fields, "receipt"])
+        refunds = {
+            "dataclass": model(**fields, receipt=""),
+            "not JSON": model(**fields, receipt=b"%PDF"),
+            "too large to store": model(**fields, receipt="x" * 70_000),
+            "can't be copied": model(**fields, receipt=threading.Lock()),
+            "to_dict": SimpleNamespace(to_dict=lambda: fields),
+            "model_dump": SimpleNamespace(model_dump=lambda mode: fields),
+            "attributes": SimpleNamespace(**fields),
+            "named tuple": namedtuple("Refund", fields)(**fields),
+            "enum of strings": {**fields, "status": Enum("Status", {"BAD": "failed"}).BAD},
+            "enum of numbers": {**fields, "status": Enum("Status", ["FAILED"]).FAILED},
+        }
+        for name, refund in refunds.items():
+            for value in (refund, {"refund": refund}, SimpleNamespace(refund=refund)):
+                with self.subTest(name, type=type(value)), self.assertLogs("pawl"):
+                    outcome = _returned_outcome(handler, task, value)
+                    self.assertEqual(outcome["status"], "unknown")
+                    self.assertIn("re_1", outcome["reason"])
+
+    def test_result_without_a_readable_status_is_a_success(self) -> None:
+        handler = Handler("refund.create", lambda call: None, None, 1, False)
+        task = SimpleNamespace(id="op", details={})
+        unreadable = type("Refund", (), {"status": property(lambda self: 1 / 0)})()
+        for value in (None, "failed", 7, ["failed"], {"refund": "re_1"}, unreadable):
+            self.assertEqual(_returned_outcome(handler, task, value)["status"], "succeeded")
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])
