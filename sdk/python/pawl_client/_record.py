@@ -32,7 +32,8 @@ def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) 
     words = set(re.split(r"[._-]", handler.kind))
     is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
-    status = _status_of(unwrap_refund(record) if is_refund else record)
+    outer, nested = _status_of(record), _status_of(unwrap_refund(record))
+    status = (nested or outer) if is_refund else (outer or nested)
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return

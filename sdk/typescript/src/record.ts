@@ -23,7 +23,9 @@ export function checkStatus(session: Session, kind: Kind, details: Details, valu
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
   const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
-  const status = statusOf(isRefund ? unwrapRefund(record) : record);
+  const outer = statusOf(record);
+  const nested = statusOf(unwrapRefund(record));
+  const status = isRefund ? nested || outer : outer || nested;
   const isGoal =
     status === statusOf(details) ||
     (canceled.includes(status) && kindHas("cancel", "void")) ||
