@@ -182,11 +182,6 @@ func jobs() []job {
 			return err
 		}},
 		{"reminders", func(ctx context.Context, w *fixture) error { return desk.OutboxOf(w.store).PlanReminders(ctx) }},
-		{"a batch of operation notifications", func(ctx context.Context, w *fixture) error {
-			events := []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}
-			_, err := w.store.(driver.Notifier).TakeNotices(ctx, events, 16, 0)
-			return err
-		}},
 		{"the startup and first call of pawl mcp", callTool},
 		{"a purge batch", func(ctx context.Context, w *fixture) error {
 			_, err := w.store.Purge(ctx, 20)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
@@ -122,7 +123,21 @@ func (w *fixture) measure() (costs []cost) {
 	for _, j := range jobs() {
 		measure(j.name, func() { must.Succeed(w.t, j.run(w.t.Context(), w)) })
 	}
+	// The number of new events depends on how long the test has run, so claim them before measuring the search.
+	for w.takeNotifications() > 0 {
+	}
+	measure("the search for operation notifications", func() { w.takeNotifications() })
+	w.run("notices --retry")
+	measure("a batch of operation notifications", func() { w.takeNotifications() })
 	return costs
+}
+
+// takeNotifications claims a batch of operation notifications for an hour, and returns its size.
+func (w *fixture) takeNotifications() int {
+	events := []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}
+	taken, err := w.store.(driver.Notifier).TakeNotices(w.t.Context(), events, 16, time.Hour)
+	must.Succeed(w.t, err)
+	return len(taken)
 }
 
 func TestTablesHaveEveryRouteAndCommand(t *testing.T) {
