@@ -124,7 +124,10 @@ func (w *fixture) measure() (costs []cost) {
 		measure(j.name, func() { must.Succeed(w.t, j.run(w.t.Context(), w)) })
 	}
 	// The number of new events depends on how long the test has run, so claim them before measuring the search.
-	for w.takeNotifications() > 0 {
+	for batches := 0; w.takeNotifications() > 0; batches++ {
+		if batches > 100 {
+			w.t.Fatal("the search creates notifications for the history")
+		}
 	}
 	measure("the search for operation notifications", func() { w.takeNotifications() })
 	w.run("notices --retry")
