@@ -32,7 +32,7 @@ def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) 
     words = set(re.split(r"[._-]", handler.kind))
     is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
-    outer, nested = _status_of(record), _status_of(unwrap_refund(record))
+    outer, nested = _status_of(record), _status_of(as_record(record.get("refund")))
     status = (nested or outer) if is_refund else (outer or nested)
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
@@ -51,22 +51,27 @@ def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) 
         )
 
 
-def unwrap_refund(record: Mapping[str, object]) -> Mapping[str, object]:
-    """Returns the refund that is nested in record, or record itself if there is none."""
-    return as_record(record.get("refund")) or record
-
-
 def as_record(value: object) -> Mapping[str, object]:
     """Returns the fields of value that identify a refund and its status, even if value can't be encoded as JSON."""
-    with suppress(Exception):
-        value = to_serializable(value)
-    if isinstance(value, Mapping):
-        return value
-    record = {}
-    for name in ("id", "object", "type", "status", "state", "refund"):
-        with suppress(Exception):  # a property can raise any error
-            record[name] = getattr(value, name)
+    if value is None or type(value) is str:
+        return {}
+    record = _read_fields(value)
+    if type(value) is not dict and not _status_of(record):
+        with suppress(Exception):
+            record.update(_read_fields(to_serializable(value)))
     return record
+
+
+def _read_fields(value: object) -> dict[str, object]:
+    fields: dict[str, object] = {}
+    for name in ("id", "object", "type", "status", "state", "refund"):
+        with suppress(Exception):  # a property or a lazy object can raise any error
+            field = value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
+            if isinstance(field, Enum):
+                field = field.value if isinstance(field.value, str) else field.name
+            if field is not None:
+                fields[name] = field
+    return fields
 
 
 def _status_of(record: Mapping[str, object]) -> str:
@@ -75,6 +80,4 @@ def _status_of(record: Mapping[str, object]) -> str:
 
 def _text(record: Mapping[str, object], name: str) -> str:
     value = record.get(name)
-    if isinstance(value, Enum):
-        value = value.value if isinstance(value.value, str) else value.name
     return value.lower() if isinstance(value, str) else ""

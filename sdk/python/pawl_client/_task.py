@@ -11,8 +11,8 @@ from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
 from ._handler import Call, Found, Handler, NotSent, Pending, Refused
-from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
-from ._record import as_record, check_status, unwrap_refund
+from ._json import JSON, copy_details, decode_result, encode_result, sanitize_reason, to_serializable
+from ._record import as_record, check_status
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation_status
@@ -63,7 +63,7 @@ def _success_outcome(task: Task, value: object) -> JSON:
     try:
         return {"status": "succeeded", "result": encode_result(value)}
     except Exception:
-        log.warning("pawl: operation %s succeeded, but its result wasn't saved because it isn't JSON", task.id)
+        log.warning("pawl: operation %s: its result wasn't saved because it isn't JSON", task.id)
         return {"status": "succeeded"}
 
 
@@ -73,13 +73,14 @@ def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
         reason = f"the function returned {type(value).__name__}; it must raise Pending, Refused, or NotSent"
         log.warning("pawl: operation %s: %s", task.id, reason)
         return outcome("unknown", reason)
-    record = as_record(value)
-    try:
-        check_status(handler, task.details, record)
-    except Invalid as error:
-        log.warning("pawl: operation %s: %s", task.id, error)
-        return _pending_outcome(unwrap_refund(record).get("id") or record.get("id"), str(error))
-    return _success_outcome(task, value)
+    success = _success_outcome(task, value)  # encode first, because converting value can consume an iterator
+    for record in (as_record(value), as_record(decode_result(success.get("result", "")))):
+        try:
+            check_status(handler, task.details, record)
+        except Invalid as error:
+            log.warning("pawl: operation %s: %s", task.id, error)
+            return _pending_outcome(as_record(record.get("refund")).get("id") or record.get("id"), str(error))
+    return success
 
 
 def _pending_outcome(provider_id: object = "", reason: str = PENDING) -> JSON:
@@ -174,7 +175,7 @@ def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
         except Exception:
             raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
     if isinstance(found, Mapping) and found:
-        check_status(handler, task.details, found)
+        check_status(handler, task.details, as_record(found))
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):
         raise Invalid("find must return the provider's record as a dict, a Found, or None")

@@ -2,7 +2,7 @@
 
 import { Invalid } from "./errors.js";
 import type { Kind } from "./handler.js";
-import { type Details, isRecord } from "./json.js";
+import type { Details } from "./json.js";
 import type { Session } from "./session.js";
 
 const canceled = ["canceled", "cancelled"];
@@ -19,12 +19,11 @@ const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]reque
  */
 export function checkStatus(session: Session, kind: Kind, details: Details, value: unknown): void {
   const record = asRecord(value);
-  if (!record) return;
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
   const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
   const outer = statusOf(record);
-  const nested = statusOf(unwrapRefund(record));
+  const nested = statusOf(asRecord(record.refund));
   const status = isRefund ? nested || outer : outer || nested;
   const isGoal =
     status === statusOf(details) ||
@@ -42,19 +41,28 @@ export function checkStatus(session: Session, kind: Kind, details: Details, valu
   }
 }
 
-/** Returns the refund that is nested in record, or record itself if there is none. */
-export function unwrapRefund(record: Details): Details {
-  return asRecord(record.refund) ?? record;
+/** Returns the fields of value that identify a refund and its status, even if only a Map or toJSON exposes them. */
+export function asRecord(value: unknown): Details {
+  const record = readFields(value);
+  if (statusOf(record)) return record;
+  try {
+    return { ...record, ...readFields((value as { toJSON?(): unknown } | undefined)?.toJSON?.()) };
+  } catch {
+    return record;
+  }
 }
 
-/** Returns the fields of value, even if only a Map or toJSON exposes them, or undefined if value isn't a record. */
-export function asRecord(value: unknown): Details | undefined {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
-  if (value instanceof Map) return Object.fromEntries(value);
-  const record = value as Details;
-  if (statusOf(record) || record.refund || typeof record.toJSON !== "function") return record;
-  const fields: unknown = record.toJSON();
-  return isRecord(fields) ? fields : undefined;
+function readFields(value: unknown): Details {
+  const fields: Details = {};
+  for (const name of ["id", "object", "type", "status", "state", "refund"]) {
+    try {
+      const field = value instanceof Map ? value.get(name) : (value as Details | undefined)?.[name];
+      if (field !== undefined) fields[name] = field;
+    } catch {
+      // A getter can throw any error.
+    }
+  }
+  return fields;
 }
 
 function statusOf(record: Details): string {

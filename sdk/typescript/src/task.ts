@@ -4,8 +4,8 @@ import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
 import { type Call, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
 import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
-import { asRecord, checkStatus, unwrapRefund } from "./record.js";
-import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
+import { asRecord, checkStatus } from "./record.js";
+import { decodeResult, type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperationStatus } from "./shapes.js";
 
@@ -96,7 +96,7 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   try {
     return { status: "succeeded", result: encodeResult(value) };
   } catch {
-    session.warn(`operation ${task.id} succeeded, but its result wasn't saved because it isn't JSON`);
+    session.warn(`operation ${task.id}: its result wasn't saved because it isn't JSON`);
     return { status: "succeeded" };
   }
 }
@@ -109,17 +109,17 @@ function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknow
     session.warn(`operation ${task.id}: ${reason}`);
     return outcome("unknown", reason);
   }
-  try {
-    checkStatus(session, kind, task.terms.intent.details, value);
-  } catch (error) {
-    // Any other error comes from a getter or toJSON, and only means that the result isn't JSON.
-    if (error instanceof Invalid) {
+  const success = successOutcome(session, task, value); // encode first, because toJSON can consume an iterator
+  for (const record of [asRecord(value), asRecord(decodeResult(success.result ?? ""))]) {
+    try {
+      checkStatus(session, kind, task.terms.intent.details, record);
+    } catch (error) {
+      if (!(error instanceof Invalid)) throw error;
       session.warn(`operation ${task.id}: ${error.message}`);
-      const record = asRecord(value) ?? {};
-      return pendingOutcome(unwrapRefund(record).id || record.id, error.message);
+      return pendingOutcome(asRecord(record.refund).id || record.id, error.message);
     }
   }
-  return successOutcome(session, task, value);
+  return success;
 }
 
 function pendingOutcome(providerId?: unknown, reason = pendingPrefix): Outcome {

@@ -234,6 +234,7 @@ test("a failed refund of any type isn't a success", () => {
     (fields) => ({ toJSON: () => fields }),
     (fields) => ({ ...fields, toJSON: () => "re_1" }),
     (fields) => ({ ...fields, [Symbol.toStringTag]: "Refund" }),
+    (fields) => ({ refund: { toJSON: assert.fail }, ...fields }),
     (fields) => new Map(Object.entries(fields)),
   ];
   for (const create of types) {
@@ -242,4 +243,10 @@ test("a failed refund of any type isn't a success", () => {
       assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, value), Invalid, String(create));
     }
   }
+});
+
+test("the status check doesn't consume the result", async (t) => {
+  const items = [1, 2].values();
+  const list = action(t, () => ({ toJSON: () => ({ items: [...items] }) }));
+  assert.deepEqual((await list.once(randomUUID(), {}, alice)).value, { items: [1, 2] });
 });

@@ -406,8 +406,15 @@ called.wait()
         handler = Handler("refund.create", lambda call: None, None, 1, False)
         task = SimpleNamespace(id="op", details={})
         unreadable = type("Refund", (), {"status": property(lambda self: 1 / 0)})()
-        for value in (None, "failed", 7, ["failed"], {"refund": "re_1"}, unreadable):
-            self.assertEqual(_returned_outcome(handler, task, value)["status"], "succeeded")
+        lazy = type("Lazy", (), {"__class__": property(lambda self: 1 / 0)})()
+        for value in (None, "failed", 7, ["failed"], unreadable, {"refund": lazy}, {"status": lazy}):
+            for result in (value, {"refund": value}):
+                self.assertEqual(_returned_outcome(handler, task, result)["status"], "succeeded")
+
+    def test_status_check_does_not_consume_the_result(self) -> None:
+        items = iter([1, 2])
+        action = self.action(lambda call: SimpleNamespace(to_dict=lambda: {"items": list(items)}))
+        self.assertEqual(once(action).value, {"items": [1, 2]})
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])
