@@ -176,12 +176,14 @@ simulate: ## the simulation with fresh seeds for TIME (default 1m), and its cove
 generated: ## generated requests to the HTTP API, from 120 random seeds
 	go test -count=3 -vet=off ./service -run FuzzGenerated
 
+# The sweep runs alone, because its many processes can make another test's database time out.
 long: setup ## the full versions of the checks that make test-all runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
 	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk ./test/wine
-	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep ./test/history ./cmd/pawl/internal/providerfile
+	PAWL_LONG=1 $(TEST) -timeout 60m ./test/history ./cmd/pawl/internal/providerfile
+	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep
 
 routers: ## the HTTP middleware under chi, gin, and echo, and along with other implementations
 	go test -C test/routers -count=1 -vet=all -tags nomsgpack .
