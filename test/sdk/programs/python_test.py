@@ -400,6 +400,7 @@ called.wait()
                 with self.subTest(name, type=type(value)), self.assertLogs("pawl"):
                     outcome = _returned_outcome(handler, task, value)
                     self.assertEqual(outcome["status"], "unknown")
+                    self.assertIn("status failed", outcome["reason"])
                     self.assertIn("re_1", outcome["reason"])
 
     def test_result_without_a_readable_status_is_a_success(self) -> None:
