@@ -7,7 +7,7 @@ from enum import Enum
 
 from ._errors import Invalid
 from ._handler import Handler
-from ._json import JSON, to_serializable
+from ._json import JSON, decode_result, to_serializable
 from ._session import log
 
 # Statuses that are the goal of a kind whose name has one of these verbs.
@@ -20,20 +20,23 @@ GOALS = {
 }
 FAILED = (*GOALS, "failed", "failure", "error")
 PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
+UNREADABLE = "(unreadable)"
 # Kinds that only concern a refund, such as refund.notify and refund_request.create.
 ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")
 
 
-def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) -> None:
-    """Raises Invalid if record is a refund that has failed or is pending.
+def check_status(handler: Handler, details: JSON, record: JSON) -> None:
+    """Raises Invalid if record, from read_records, is a refund that has failed, is pending, or is unreadable.
 
     For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
     """
     words = set(re.split(r"[._-]", handler.kind))
     is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
-    outer, nested = _status_of(record), _status_of(as_record(record.get("refund")))
+    outer, nested = _status_of(record), _status_of(record.get("refund", {}))
     status = (nested or outer) if is_refund else (outer or nested)
+    if is_refund and status == UNREADABLE:
+        raise Invalid("the refund's status can't be read; check it in find, and return a Found")
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return
@@ -51,26 +54,40 @@ def check_status(handler: Handler, details: JSON, record: Mapping[str, object]) 
         )
 
 
-def as_record(value: object) -> Mapping[str, object]:
-    """Returns the fields of value that identify a refund and its status, even if value can't be encoded as JSON."""
+def read_records(value: object, encoded: str, *, strict: bool) -> list[JSON]:
+    """Returns the fields that identify a refund and its status, as value has them and as its encoded form has them.
+
+    Either form can lack the status. If reading a status raises an error, it is UNREADABLE with strict, and otherwise
+    missing. Encode value first, because converting it can consume an iterator.
+    """
+    records = [_read_record(form, strict) for form in (value, decode_result(encoded))]
+    return [{**record, "refund": _read_record(record.get("refund"), strict)} for record in records]
+
+
+def _read_record(value: object, strict: bool) -> JSON:
     if value is None or type(value) is str:
         return {}
-    record = _read_fields(value)
-    if type(value) is not dict and not _status_of(record):
+    record = _read_fields(value, strict)
+    if type(value) is not dict and _status_of(record) in ("", UNREADABLE):
         with suppress(Exception):
-            record.update(_read_fields(to_serializable(value)))
+            record.update(_read_fields(to_serializable(value), strict))
     return record
 
 
-def _read_fields(value: object) -> dict[str, object]:
-    fields: dict[str, object] = {}
+def _read_fields(value: object, strict: bool) -> JSON:
+    fields: JSON = {}
     for name in ("id", "object", "type", "status", "state", "refund"):
-        with suppress(Exception):  # a property or a lazy object can raise any error
+        try:
             field = value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
             if isinstance(field, Enum):
                 field = field.value if isinstance(field.value, str) else field.name
             if field is not None:
                 fields[name] = field
+        except KeyError:  # an object that wraps a dict raises this for a missing attribute
+            continue
+        except Exception:  # a property or a lazy object can raise any error
+            if strict:
+                fields[name] = {"status": UNREADABLE} if name == "refund" else UNREADABLE
     return fields
 
 

@@ -11,8 +11,8 @@ from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
 from ._handler import Call, Found, Handler, NotSent, Pending, Refused
-from ._json import JSON, copy_details, decode_result, encode_result, sanitize_reason, to_serializable
-from ._record import as_record, check_status
+from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
+from ._record import check_status, read_records
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
 from ._shapes import is_operation_status
@@ -73,13 +73,13 @@ def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
         reason = f"the function returned {type(value).__name__}; it must raise Pending, Refused, or NotSent"
         log.warning("pawl: operation %s: %s", task.id, reason)
         return outcome("unknown", reason)
-    success = _success_outcome(task, value)  # encode first, because converting value can consume an iterator
-    for record in (as_record(value), as_record(decode_result(success.get("result", "")))):
+    success = _success_outcome(task, value)
+    for record in read_records(value, success.get("result", ""), strict=False):
         try:
             check_status(handler, task.details, record)
         except Invalid as error:
             log.warning("pawl: operation %s: %s", task.id, error)
-            return _pending_outcome(as_record(record.get("refund")).get("id") or record.get("id"), str(error))
+            return _pending_outcome(record["refund"].get("id") or record.get("id"), str(error))
     return success
 
 
@@ -174,8 +174,8 @@ def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
             found = found.to_dict()
         except Exception:
             raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
+    is_bare_record = not isinstance(found, Found)
     if isinstance(found, Mapping) and found:
-        check_status(handler, task.details, as_record(found))
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):
         raise Invalid("find must return the provider's record as a dict, a Found, or None")
@@ -184,10 +184,18 @@ def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
     try:
         reported = json.loads(json.dumps({name: found.details[name] for name in task.details}, default=to_serializable))
     except Exception:
-        raise Invalid("what find returned lacks a field of the details, or isn't JSON; return a Found") from None
+        reported = None
     if found.status == "refused":
-        return Lookup(outcome("failed", str(found.reason) or "the provider refused the call"), copy_details(reported))
-    return Lookup(_success_outcome(task, found.value), copy_details(reported))
+        result = outcome("failed", str(found.reason) or "the provider refused the call")
+    else:
+        result = _success_outcome(task, found.value)
+    if is_bare_record:
+        # A lookup can be retried, so it doesn't assume that an unreadable status is a success.
+        for record in read_records(found.value, result.get("result", ""), strict=True):
+            check_status(handler, task.details, record)
+    if reported is None:  # checked last, because following this advice turns off the status check
+        raise Invalid("what find returned lacks a field of the details, or isn't JSON; return a Found")
+    return Lookup(result, copy_details(reported))
 
 
 def observe(caller: Caller, handler: Handler, task: Task, lookup: Lookup) -> None:

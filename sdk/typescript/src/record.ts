@@ -3,28 +3,34 @@
 import { Invalid } from "./errors.js";
 import type { Kind } from "./handler.js";
 import type { Details } from "./json.js";
+import { decodeResult } from "./result.js";
 import type { Session } from "./session.js";
 
 const canceled = ["canceled", "cancelled"];
 const declined = ["declined", "denied", "rejected"];
 const failed = [...canceled, ...declined, "failed", "failure", "error"];
 const pending = ["pending", "processing", "in_progress", "queued", "requires_action"];
+const unreadable = "(unreadable)";
 // Kinds that only concern a refund, such as refund.notify and refund_request.create.
 const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;
 
+type ProviderRecord = Details & { refund?: Details };
+
 /**
- * Throws Invalid if value is a refund that has failed or is pending.
+ * Throws Invalid if record, from readRecords, is a refund that has failed, is pending, or is unreadable.
  *
  * For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
  */
-export function checkStatus(session: Session, kind: Kind, details: Details, value: unknown): void {
-  const record = asRecord(value);
+export function checkStatus(session: Session, kind: Kind, details: Details, record: ProviderRecord): void {
   const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
   const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
   const outer = statusOf(record);
-  const nested = statusOf(asRecord(record.refund));
+  const nested = statusOf(record.refund ?? {});
   const status = isRefund ? nested || outer : outer || nested;
+  if (isRefund && status === unreadable) {
+    throw new Invalid("the refund's status can't be read; check it in find, and return a Found");
+  }
   const isGoal =
     status === statusOf(details) ||
     (canceled.includes(status) && kindHas("cancel", "void")) ||
@@ -41,25 +47,36 @@ export function checkStatus(session: Session, kind: Kind, details: Details, valu
   }
 }
 
-/** Returns the fields of value that identify a refund and its status, even if only a Map or toJSON exposes them. */
-export function asRecord(value: unknown): Details {
-  const record = readFields(value);
-  if (statusOf(record)) return record;
+/**
+ * Returns the fields that identify a refund and its status, as value has them and as its encoded form has them.
+ *
+ * Either form can lack the status. If reading a status throws, it is unreadable with strict, and otherwise missing.
+ * Encode value first, because toJSON can consume an iterator.
+ */
+export function readRecords(value: unknown, encoded: string, { strict }: { strict: boolean }): ProviderRecord[] {
+  const records = [value, decodeResult(encoded)].map((form) => readRecord(form, strict));
+  return records.map((record) => ({ ...record, refund: readRecord(record.refund, strict) }));
+}
+
+function readRecord(value: unknown, strict: boolean): Details {
+  const record = readFields(value, strict);
+  if (!["", unreadable].includes(statusOf(record))) return record;
   try {
-    return { ...record, ...readFields((value as { toJSON?(): unknown } | undefined)?.toJSON?.()) };
+    return { ...record, ...readFields((value as { toJSON?(): unknown } | undefined)?.toJSON?.(), strict) };
   } catch {
     return record;
   }
 }
 
-function readFields(value: unknown): Details {
+function readFields(value: unknown, strict: boolean): Details {
   const fields: Details = {};
   for (const name of ["id", "object", "type", "status", "state", "refund"]) {
     try {
       const field = value instanceof Map ? value.get(name) : (value as Details | undefined)?.[name];
       if (field !== undefined) fields[name] = field;
     } catch {
-      // A getter can throw any error.
+      // A getter can throw any error, and a proxy can also throw for a missing field.
+      if (strict && name in Object(value)) fields[name] = name === "refund" ? { status: unreadable } : unreadable;
     }
   }
   return fields;

@@ -4,8 +4,8 @@ import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
 import { type Call, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
 import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
-import { asRecord, checkStatus } from "./record.js";
-import { decodeResult, type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
+import { checkStatus, readRecords } from "./record.js";
+import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperationStatus } from "./shapes.js";
 
@@ -109,14 +109,14 @@ function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknow
     session.warn(`operation ${task.id}: ${reason}`);
     return outcome("unknown", reason);
   }
-  const success = successOutcome(session, task, value); // encode first, because toJSON can consume an iterator
-  for (const record of [asRecord(value), asRecord(decodeResult(success.result ?? ""))]) {
+  const success = successOutcome(session, task, value);
+  for (const record of readRecords(value, success.result ?? "", { strict: false })) {
     try {
       checkStatus(session, kind, task.terms.intent.details, record);
     } catch (error) {
       if (!(error instanceof Invalid)) throw error;
       session.warn(`operation ${task.id}: ${error.message}`);
-      return pendingOutcome(asRecord(record.refund).id || record.id, error.message);
+      return pendingOutcome(record.refund?.id || record.id, error.message);
     }
   }
   return success;
@@ -173,7 +173,6 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
 function parseFindResult(session: Session, kind: Kind, task: Task, value: unknown): Lookup {
   if (value === undefined || value === null) return { outcome: { status: "absent" } };
   const isPlain = !(value instanceof Found) && isRecord(value) && Object.keys(value).length > 0;
-  if (isPlain) checkStatus(session, kind, task.terms.intent.details, value);
   const found = isPlain ? new Found(value, value) : value;
   if (!(found instanceof Found) || !["done", "refused", "unknown"].includes(found.status)) {
     throw new Invalid("find must return the provider's record as an object, a Found, or undefined");
@@ -181,11 +180,21 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
   if (found.status === "unknown") return { outcome: pendingOutcome() };
   const fields = Object.keys(task.terms.intent.details).map((name) => [name, (found.details as Details)[name]]);
   const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
+  const result =
+    found.status === "refused"
+      ? outcome("failed", String(found.reason) || "the provider refused the call")
+      : successOutcome(session, task, found.value);
+  if (isPlain) {
+    // A lookup can be retried, so it doesn't assume that an unreadable status is a success.
+    for (const record of readRecords(value, result.result ?? "", { strict: true })) {
+      checkStatus(session, kind, task.terms.intent.details, record);
+    }
+  }
+  // Checked last, because following this advice turns off the status check.
   if (Object.keys(details).length < fields.length) {
     throw new Invalid("what find returned lacks a field of the details; return a Found");
   }
-  if (found.status === "done") return { outcome: successOutcome(session, task, found.value), details };
-  return { outcome: outcome("failed", String(found.reason) || "the provider refused the call"), details };
+  return { outcome: result, details };
 }
 
 /** Records a lookup's final outcome, even if its details don't match. Requires the evidence permission. */

@@ -228,7 +228,7 @@ test("only a refund's status is an error", () => {
 });
 
 test("a failed refund of any type isn't a success", () => {
-  const { checkStatus } = require("./node_modules/pawl-client/dist/record.js");
+  const { checkStatus, readRecords } = require("./node_modules/pawl-client/dist/record.js");
   const types = [
     (fields) => Object.create(fields),
     (fields) => ({ toJSON: () => fields }),
@@ -240,7 +240,8 @@ test("a failed refund of any type isn't a success", () => {
   for (const create of types) {
     const refund = create({ status: "failed" });
     for (const value of [refund, { refund }, create({ refund })]) {
-      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, value), Invalid, String(create));
+      const [record] = readRecords(value, "", { strict: false });
+      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, record), Invalid, String(create));
     }
   }
 });
@@ -249,4 +250,49 @@ test("the status check doesn't consume the result", async (t) => {
   const items = [1, 2].values();
   const list = action(t, () => ({ toJSON: () => ({ items: [...items] }) }));
   assert.deepEqual((await list.once(randomUUID(), {}, alice)).value, { items: [1, 2] });
+});
+
+function lookUpRecord(name, record) {
+  const { lookUp } = require("./node_modules/pawl-client/dist/task.js");
+  const kind = { name, timeoutMs: 1000, warnedStatuses: new Set(), handler: { find: () => record } };
+  const task = { timeLeftMs: () => 1000, terms: { caller: {}, intent: { details: { amount: 5 } } } };
+  return lookUp({ warn() {} }, kind, task);
+}
+
+test("the status check doesn't consume what find returned", async () => {
+  const lazy = (items = [1, 2].values()) => ({ toJSON: () => ({ items: [...items] }) });
+  const { outcome, details } = await lookUpRecord("refund.create", { amount: lazy(), refund: lazy() });
+  assert.deepEqual(details, { amount: { items: [1, 2] } });
+  assert.deepEqual(JSON.parse(outcome.result).refund, { items: [1, 2] });
+});
+
+test("find checks the encoded status before the details", async () => {
+  for (const record of [{ amount: 5, status: { toJSON: () => "failed" } }, { status: "failed" }]) {
+    const { outcome } = await lookUpRecord("refund.create", record);
+    assert.equal(outcome.status, "error");
+    assert.match(outcome.reason, /status failed/);
+  }
+});
+
+test("a lookup fails if a refund's status is unreadable", async () => {
+  const throwing = (name, fields) => Object.defineProperty({ amount: 5, ...fields }, name, { get: assert.fail });
+  for (const record of [
+    throwing("status"),
+    throwing("state"),
+    throwing("refund", { status: "paid" }),
+    { amount: 5, status: "paid", refund: throwing("status") },
+  ]) {
+    const { outcome } = await lookUpRecord("refund.create", record);
+    assert.equal(outcome.status, "error");
+    assert.match(outcome.reason, /can't be read/);
+    assert.equal((await lookUpRecord("email.send", record)).outcome.status, "succeeded");
+  }
+  for (const record of [
+    throwing("id"),
+    throwing("state", { status: "succeeded" }),
+    throwing("status", { refund: { status: "succeeded" } }),
+    { amount: 5, refund: new Proxy({}, { get: () => assert.fail("no such field") }) },
+  ]) {
+    assert.equal((await lookUpRecord("refund.create", record)).outcome.status, "succeeded");
+  }
 });

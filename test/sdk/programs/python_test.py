@@ -17,7 +17,7 @@ import threading
 import time
 import unittest
 import uuid
-from collections import namedtuple
+from collections import UserDict, namedtuple
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from decimal import Decimal
@@ -34,7 +34,7 @@ from pawl_client._connection import Connection
 from pawl_client._handler import Handler
 from pawl_client._json import agrees
 from pawl_client._record import check_status
-from pawl_client._task import _returned_outcome
+from pawl_client._task import Lookup, _parse_find_result, _returned_outcome
 
 KIND = "python.once"
 TIMEOUT = 100
@@ -42,6 +42,11 @@ TIMEOUT = 100
 
 def new_id() -> str:
     return str(uuid.uuid4())
+
+
+def parse_found(kind: str, record: object) -> Lookup:
+    handler = Handler(kind, lambda call: None, None, 1, False)
+    return _parse_find_result(handler, SimpleNamespace(id="op", details={"amount": 5}), record)
 
 
 def once(action: Action, id: str = "", /, **details: Any) -> Result:
@@ -416,6 +421,47 @@ called.wait()
         items = iter([1, 2])
         action = self.action(lambda call: SimpleNamespace(to_dict=lambda: {"items": list(items)}))
         self.assertEqual(once(action).value, {"items": [1, 2]})
+
+    def test_status_check_does_not_consume_what_find_returned(self) -> None:
+        def lazy() -> object:
+            items = iter([1, 2])
+            return SimpleNamespace(to_dict=lambda: {"items": list(items)})
+
+        lookup = parse_found("refund.create", {"amount": lazy(), "refund": lazy()})
+        self.assertEqual(lookup.details, {"amount": {"items": [1, 2]}})
+        self.assertEqual(json.loads(lookup.outcome["result"])["refund"], {"items": [1, 2]})
+
+    def test_find_checks_the_encoded_status_before_the_details(self) -> None:
+        status = SimpleNamespace(model_dump=lambda mode: "failed")
+        for record in ({"amount": 5, "status": status}, {"status": "failed"}):
+            with self.subTest(record), self.assertRaisesRegex(Invalid, "status failed"):
+                parse_found("refund.create", record)
+
+    def test_lookup_fails_if_a_refunds_status_is_unreadable(self) -> None:
+        class Lazy(UserDict):
+            def __getitem__(self, name: str) -> object:
+                if self.data[name] is OSError:
+                    raise OSError
+                return self.data[name]
+
+        for fields in (
+            {"status": OSError},
+            {"state": OSError},
+            {"status": "paid", "refund": OSError},
+            {"status": "paid", "refund": Lazy(status=OSError)},
+        ):
+            with self.subTest(str(fields)), self.assertLogs("pawl"):
+                with self.assertRaisesRegex(Invalid, "can't be read"):
+                    parse_found("refund.create", Lazy(fields, amount=5))
+                self.assertEqual(parse_found("email.send", Lazy(fields, amount=5)).status, "succeeded")
+        for fields in (
+            {"id": OSError},
+            {"status": "succeeded", "state": OSError},
+            {"status": OSError, "refund": {"status": "succeeded"}},
+            {"refund": type("Attributes", (), {"__getattr__": {}.__getitem__})()},
+        ):
+            with self.subTest(str(fields)), self.assertLogs("pawl"):
+                self.assertEqual(parse_found("refund.create", Lazy(fields, amount=5)).status, "succeeded")
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])
