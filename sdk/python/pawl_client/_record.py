@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 from enum import Enum
 
 from ._errors import Invalid
@@ -12,14 +11,11 @@ from ._session import log
 
 # Statuses that are the goal of a kind whose name has one of these verbs.
 GOALS = {
-    "canceled": ("cancel", "void"),
-    "cancelled": ("cancel", "void"),
-    "declined": ("decline", "deny", "reject"),
-    "denied": ("decline", "deny", "reject"),
-    "rejected": ("decline", "deny", "reject"),
+    **dict.fromkeys(("canceled", "cancelled"), ("cancel", "void")),
+    **dict.fromkeys(("declined", "denied", "refused", "rejected"), ("decline", "deny", "refuse", "reject")),
 }
 FAILED = (*GOALS, "failed", "failure", "error")
-PENDING = ("pending", "processing", "in_progress", "queued", "requires_action")
+PENDING = ("pending", "processing", "in_progress", "queued", "requires_action", "unknown")
 UNREADABLE = "(unreadable)"
 # Kinds that only concern a refund, such as refund.notify and refund_request.create.
 ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")
@@ -36,7 +32,7 @@ def check_status(handler: Handler, details: JSON, record: JSON) -> None:
     outer, nested = _status_of(record), _status_of(record.get("refund", {}))
     status = (nested or outer) if is_refund else (outer or nested)
     if is_refund and status == UNREADABLE:
-        raise Invalid("the refund's status can't be read; check it in find, and return a Found")
+        raise Invalid("the refund's status can't be read; check it in find, and return a Found with that outcome")
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return
@@ -45,6 +41,8 @@ def check_status(handler: Handler, details: JSON, record: JSON) -> None:
         if status in PENDING
         else 'raise Refused in the action, and return Found(record, status="refused") from find'
     )
+    if is_refund and record.get("refund") and not nested:
+        fix = "that status may belong to the enclosing record, so include the status in its refund field"
     if is_refund:  # the server accepts the provider's ID only if the message starts with these words
         raise Invalid(f"the refund has the status {status}, so it isn't a success; {fix}")
     if status not in handler.warned_statuses:
@@ -68,10 +66,15 @@ def _read_record(value: object, strict: bool) -> JSON:
     if value is None or type(value) is str:
         return {}
     record = _read_fields(value, strict)
-    if type(value) is not dict and _status_of(record) in ("", UNREADABLE):
-        with suppress(Exception):
-            record.update(_read_fields(to_serializable(value), strict))
-    return record
+    if issubclass(type(value), Mapping):  # isinstance would load a lazy object
+        return record
+    try:
+        converted = _read_fields(to_serializable(value), strict)
+    except (KeyError, TypeError):  # value has no conversion
+        converted = {}
+    except Exception:
+        converted = {"status": UNREADABLE} if strict and not _status_of(record) else {}
+    return record | converted if _status_of(record) in ("", UNREADABLE) else converted | record
 
 
 def _read_fields(value: object, strict: bool) -> JSON:

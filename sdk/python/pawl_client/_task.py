@@ -166,14 +166,13 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
         return Lookup(outcome("error", str(error)))
 
 
-def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
-    if found is None:
+def _parse_find_result(handler: Handler, task: Task, value: object) -> Lookup:
+    if value is None:
         return Lookup({"status": "absent"})
-    if not isinstance(found, Mapping) and hasattr(found, "to_dict"):
-        try:
-            found = found.to_dict()
-        except Exception:
-            raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
+    try:
+        found = value.to_dict() if not isinstance(value, Mapping) and hasattr(value, "to_dict") else value
+    except Exception:
+        raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
     is_bare_record = not isinstance(found, Found)
     if isinstance(found, Mapping) and found:
         found = Found(found, found)
@@ -191,7 +190,7 @@ def _parse_find_result(handler: Handler, task: Task, found: object) -> Lookup:
         result = _success_outcome(task, found.value)
     if is_bare_record:
         # A lookup can be retried, so it doesn't assume that an unreadable status is a success.
-        for record in read_records(found.value, result.get("result", ""), strict=True):
+        for record in read_records(value, result.get("result", ""), strict=True):
             check_status(handler, task.details, record)
     if reported is None:  # checked last, because following this advice turns off the status check
         raise Invalid("what find returned lacks a field of the details, or isn't JSON; return a Found")

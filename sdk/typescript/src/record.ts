@@ -7,9 +7,9 @@ import { decodeResult } from "./result.js";
 import type { Session } from "./session.js";
 
 const canceled = ["canceled", "cancelled"];
-const declined = ["declined", "denied", "rejected"];
+const declined = ["declined", "denied", "refused", "rejected"];
 const failed = [...canceled, ...declined, "failed", "failure", "error"];
-const pending = ["pending", "processing", "in_progress", "queued", "requires_action"];
+const pending = ["pending", "processing", "in_progress", "queued", "requires_action", "unknown"];
 const unreadable = "(unreadable)";
 // Kinds that only concern a refund, such as refund.notify and refund_request.create.
 const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;
@@ -29,16 +29,19 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
   const nested = statusOf(record.refund ?? {});
   const status = isRefund ? nested || outer : outer || nested;
   if (isRefund && status === unreadable) {
-    throw new Invalid("the refund's status can't be read; check it in find, and return a Found");
+    throw new Invalid("the refund's status can't be read; check it in find, and return a Found with that outcome");
   }
   const isGoal =
     status === statusOf(details) ||
     (canceled.includes(status) && kindHas("cancel", "void")) ||
-    (declined.includes(status) && kindHas("decline", "deny", "reject"));
+    (declined.includes(status) && kindHas("decline", "deny", "refuse", "reject"));
   if (![...failed, ...pending].includes(status) || isGoal) return;
-  const fix = pending.includes(status)
+  let fix = pending.includes(status)
     ? "throw new Pending(its ID)"
     : 'throw Refused in perform, and return new Found(record, undefined, { status: "refused" }) from find';
+  if (isRefund && Object.keys(record.refund ?? {}).length > 0 && !nested) {
+    fix = "that status may belong to the enclosing record, so include the status in its refund field";
+  }
   // The server accepts the provider's ID only if the message starts with these words.
   if (isRefund) throw new Invalid(`the refund has the status ${status}, so it isn't a success; ${fix}`);
   if (!kind.warnedStatuses.has(status)) {
@@ -60,11 +63,11 @@ export function readRecords(value: unknown, encoded: string, { strict }: { stric
 
 function readRecord(value: unknown, strict: boolean): Details {
   const record = readFields(value, strict);
-  if (!["", unreadable].includes(statusOf(record))) return record;
   try {
-    return { ...record, ...readFields((value as { toJSON?(): unknown } | undefined)?.toJSON?.(), strict) };
+    const converted = readFields((value as { toJSON?(): unknown } | undefined)?.toJSON?.(), strict);
+    return ["", unreadable].includes(statusOf(record)) ? { ...record, ...converted } : { ...converted, ...record };
   } catch {
-    return record;
+    return strict && !statusOf(record) ? { ...record, status: unreadable } : record;
   }
 }
 
@@ -73,10 +76,10 @@ function readFields(value: unknown, strict: boolean): Details {
   for (const name of ["id", "object", "type", "status", "state", "refund"]) {
     try {
       const field = value instanceof Map ? value.get(name) : (value as Details | undefined)?.[name];
-      if (field !== undefined) fields[name] = field;
+      if (field !== undefined && field !== null) fields[name] = field;
     } catch {
-      // A getter can throw any error, and a proxy can also throw for a missing field.
-      if (strict && name in Object(value)) fields[name] = name === "refund" ? { status: unreadable } : unreadable;
+      // A getter or a lazy object can throw any error.
+      if (strict) fields[name] = name === "refund" ? { status: unreadable } : unreadable;
     }
   }
   return fields;

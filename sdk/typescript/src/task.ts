@@ -177,6 +177,9 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
   if (!(found instanceof Found) || !["done", "refused", "unknown"].includes(found.status)) {
     throw new Invalid("find must return the provider's record as an object, a Found, or undefined");
   }
+  if (!isPlain && hasMisplacedOptions(found, task.terms.intent.details)) {
+    throw new Invalid("the status belongs in Found's third argument; return new Found(details, undefined, { status })");
+  }
   if (found.status === "unknown") return { outcome: pendingOutcome() };
   const fields = Object.keys(task.terms.intent.details).map((name) => [name, (found.details as Details)[name]]);
   const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
@@ -195,6 +198,14 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
     throw new Invalid("what find returned lacks a field of the details; return a Found");
   }
   return { outcome: result, details };
+}
+
+/** Reports whether a Found got its options in place of its value, which would turn a failure into a success. */
+function hasMisplacedOptions({ status, value }: Found<unknown>, approved: Details): boolean {
+  if (status !== "done" || !isRecord(value)) return false;
+  const hasOnlyOptions = Object.keys(value).every((name) => name === "status" || name === "reason");
+  if (!hasOnlyOptions || !Object.hasOwn(value, "status") || value.status === approved.status) return false;
+  return value.status === "refused" || value.status === "unknown";
 }
 
 /** Records a lookup's final outcome, even if its details don't match. Requires the evidence permission. */

@@ -6,7 +6,7 @@ const { randomUUID } = require("node:crypto");
 const { once } = require("node:events");
 const { createServer } = require("node:http");
 const { test } = require("node:test");
-const { Invalid, Misconfigured, Pawl, Refused, Unavailable } = require("pawl-client");
+const { Found, Invalid, Misconfigured, Pawl, Refused, Unavailable } = require("pawl-client");
 const { Stopwatch } = require("./node_modules/pawl-client/dist/clock.js");
 const { agrees } = require("./node_modules/pawl-client/dist/json.js");
 
@@ -222,6 +222,7 @@ test("only a refund's status is an error", () => {
     const session = { warn: (text) => warnings.push(text) };
     const check = () => checkStatus(session, { name, warnedStatuses: new Set() }, {}, record);
     if (want === "error") assert.throws(check, /throw (new Pending|Refused)/, name);
+    else if (want === "ambiguous") assert.throws(check, /enclosing record/, name);
     else check();
     assert.equal(warnings.length, want === "warning" ? 1 : 0, name);
   }
@@ -241,7 +242,7 @@ test("a failed refund of any type isn't a success", () => {
     const refund = create({ status: "failed" });
     for (const value of [refund, { refund }, create({ refund })]) {
       const [record] = readRecords(value, "", { strict: false });
-      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, record), Invalid, String(create));
+      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, record), /status failed/, String(create));
     }
   }
 });
@@ -279,6 +280,10 @@ test("a lookup fails if a refund's status is unreadable", async () => {
   for (const record of [
     throwing("status"),
     throwing("state"),
+    throwing("status", { toJSON: () => ({ status: null }) }),
+    { amount: 5, toJSON: assert.fail },
+    { amount: 5, refund: { toJSON: assert.fail } },
+    { amount: 5, refund: new Proxy({}, { get: () => assert.fail("not loaded") }) },
     throwing("refund", { status: "paid" }),
     { amount: 5, status: "paid", refund: throwing("status") },
   ]) {
@@ -291,8 +296,22 @@ test("a lookup fails if a refund's status is unreadable", async () => {
     throwing("id"),
     throwing("state", { status: "succeeded" }),
     throwing("status", { refund: { status: "succeeded" } }),
-    { amount: 5, refund: new Proxy({}, { get: () => assert.fail("no such field") }) },
+    { amount: 5, state: "succeeded", toJSON: assert.fail },
   ]) {
     assert.equal((await lookUpRecord("refund.create", record)).outcome.status, "succeeded");
+  }
+});
+
+test("a lookup fails if Found gets its options in place of its value", async () => {
+  for (const [args, want] of [
+    [[{ status: "refused", reason: "card closed" }], "error"],
+    [[{ status: "unknown" }], "error"],
+    [[undefined, { status: "refused", reason: "card closed" }], "failed"],
+    [[{ status: "refused" }, { status: "refused" }], "failed"],
+    [[{ status: "succeeded" }], "succeeded"],
+    [[{ id: "visa_1", status: "refused" }], "succeeded"],
+  ]) {
+    const { outcome } = await lookUpRecord("visa.decide", new Found({ amount: 5 }, ...args));
+    assert.equal(outcome.status, want, JSON.stringify(args));
   }
 });

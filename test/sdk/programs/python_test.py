@@ -379,6 +379,7 @@ called.wait()
                 "done": self.assertNoLogs("pawl"),
                 "warning": self.assertLogs("pawl"),
                 "error": self.assertRaisesRegex(Invalid, "raise (Pending|Refused)"),
+                "ambiguous": self.assertRaisesRegex(Invalid, "enclosing record"),
             }
             with self.subTest(kind=kind, record=record), expectations[want]:
                 check_status(handler, {}, record)
@@ -431,11 +432,20 @@ called.wait()
         self.assertEqual(lookup.details, {"amount": {"items": [1, 2]}})
         self.assertEqual(json.loads(lookup.outcome["result"])["refund"], {"items": [1, 2]})
 
-    def test_find_checks_the_encoded_status_before_the_details(self) -> None:
+    def test_find_checks_each_form_of_the_status_before_the_details(self) -> None:
         status = SimpleNamespace(model_dump=lambda mode: "failed")
-        for record in ({"amount": 5, "status": status}, {"status": "failed"}):
+        for record in (
+            {"amount": 5, "status": status},
+            {"status": "failed"},
+            SimpleNamespace(status="failed", to_dict=lambda: {"amount": 5}),
+            SimpleNamespace(status="paid", to_dict=lambda: {"amount": 5, "refund": {"status": "failed"}, "pdf": b""}),
+        ):
             with self.subTest(record), self.assertRaisesRegex(Invalid, "status failed"):
                 parse_found("refund.create", record)
+
+    def test_lookup_fails_if_reading_to_dict_raises(self) -> None:
+        with self.assertRaisesRegex(Invalid, "return a dict or a Found"):
+            parse_found("refund.create", type("Attributes", (), {"__getattr__": {}.__getitem__})())
 
     def test_lookup_fails_if_a_refunds_status_is_unreadable(self) -> None:
         class Lazy(UserDict):
@@ -449,6 +459,7 @@ called.wait()
             {"state": OSError},
             {"status": "paid", "refund": OSError},
             {"status": "paid", "refund": Lazy(status=OSError)},
+            {"refund": SimpleNamespace(to_dict=lambda: 1 / 0)},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 with self.assertRaisesRegex(Invalid, "can't be read"):
