@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from enum import Enum
 
 from ._errors import Invalid
-from ._handler import Handler
+from ._handler import Found, Handler
 from ._json import JSON, decode_result, to_serializable
 from ._session import log
 
@@ -58,8 +58,18 @@ def read_records(value: object, encoded: str, *, strict: bool) -> list[JSON]:
     Either form can lack the status. If reading a status raises an error, it is UNREADABLE with strict, and otherwise
     missing. Encode value first, because converting it can consume an iterator.
     """
+    if isinstance(value, Found):
+        return _read_misplaced_status(value.value) if value.status == "done" else []
     records = [_read_record(form, strict) for form in (value, decode_result(encoded))]
     return [{**record, "refund": _read_record(record.get("refund"), strict)} for record in records]
+
+
+def _read_misplaced_status(value: object) -> list[JSON]:
+    """Returns a record if a Found's value is only a status, which was probably meant as its status argument."""
+    record = {"status": value} if type(value) is str else value
+    if type(record) is dict and record.keys() <= {"status", "reason"}:
+        return read_records(record, "", strict=False)
+    return []
 
 
 def _read_record(value: object, strict: bool) -> JSON:
@@ -83,7 +93,8 @@ def _read_fields(value: object, strict: bool) -> JSON:
         try:
             field = value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
             if isinstance(field, Enum):
-                field = field.value if isinstance(field.value, str) else field.name
+                use_name = not isinstance(field.value, str) or field.name.lower() in FAILED + PENDING
+                field = field.name if use_name else field.value
             if field is not None:
                 fields[name] = field
         except KeyError:  # an object that wraps a dict raises this for a missing attribute

@@ -173,7 +173,6 @@ def _parse_find_result(handler: Handler, task: Task, value: object) -> Lookup:
         found = value.to_dict() if not isinstance(value, Mapping) and hasattr(value, "to_dict") else value
     except Exception:
         raise Invalid("to_dict failed on what find returned; return a dict or a Found") from None
-    is_bare_record = not isinstance(found, Found)
     if isinstance(found, Mapping) and found:
         found = Found(found, found)
     if not isinstance(found, Found) or found.status not in ("done", "refused", "unknown"):
@@ -188,10 +187,9 @@ def _parse_find_result(handler: Handler, task: Task, value: object) -> Lookup:
         result = outcome("failed", str(found.reason) or "the provider refused the call")
     else:
         result = _success_outcome(task, found.value)
-    if is_bare_record:
-        # A lookup can be retried, so it doesn't assume that an unreadable status is a success.
-        for record in read_records(value, result.get("result", ""), strict=True):
-            check_status(handler, task.details, record)
+    # A lookup can be retried, so it doesn't assume that an unreadable status is a success.
+    for record in read_records(value, result.get("result", ""), strict=True):
+        check_status(handler, task.details, record)
     if reported is None:  # checked last, because following this advice turns off the status check
         raise Invalid("what find returned lacks a field of the details, or isn't JSON; return a Found")
     return Lookup(result, copy_details(reported))

@@ -1,8 +1,8 @@
 // Detects a provider's record that a function returned as a success, although its status says otherwise.
 
 import { Invalid } from "./errors.js";
-import type { Kind } from "./handler.js";
-import type { Details } from "./json.js";
+import { Found, type Kind } from "./handler.js";
+import { type Details, isRecord } from "./json.js";
 import { decodeResult } from "./result.js";
 import type { Session } from "./session.js";
 
@@ -57,8 +57,16 @@ export function checkStatus(session: Session, kind: Kind, details: Details, reco
  * Encode value first, because toJSON can consume an iterator.
  */
 export function readRecords(value: unknown, encoded: string, { strict }: { strict: boolean }): ProviderRecord[] {
+  if (value instanceof Found) return value.status === "done" ? readMisplacedStatus(value.value) : [];
   const records = [value, decodeResult(encoded)].map((form) => readRecord(form, strict));
   return records.map((record) => ({ ...record, refund: readRecord(record.refund, strict) }));
+}
+
+/** Returns a record if a Found's value is only a status, which was probably meant as its third argument. */
+function readMisplacedStatus(value: unknown): ProviderRecord[] {
+  const record = typeof value === "string" ? { status: value } : value;
+  const isOnlyStatus = isRecord(record) && Object.keys(record).every((name) => name === "status" || name === "reason");
+  return isOnlyStatus && Object.hasOwn(record, "status") ? readRecords(record, "", { strict: false }) : [];
 }
 
 function readRecord(value: unknown, strict: boolean): Details {

@@ -177,9 +177,6 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
   if (!(found instanceof Found) || !["done", "refused", "unknown"].includes(found.status)) {
     throw new Invalid("find must return the provider's record as an object, a Found, or undefined");
   }
-  if (!isPlain && hasMisplacedOptions(found, task.terms.intent.details)) {
-    throw new Invalid("the status belongs in Found's third argument; return new Found(details, undefined, { status })");
-  }
   if (found.status === "unknown") return { outcome: pendingOutcome() };
   const fields = Object.keys(task.terms.intent.details).map((name) => [name, (found.details as Details)[name]]);
   const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
@@ -187,25 +184,15 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
     found.status === "refused"
       ? outcome("failed", String(found.reason) || "the provider refused the call")
       : successOutcome(session, task, found.value);
-  if (isPlain) {
-    // A lookup can be retried, so it doesn't assume that an unreadable status is a success.
-    for (const record of readRecords(value, result.result ?? "", { strict: true })) {
-      checkStatus(session, kind, task.terms.intent.details, record);
-    }
+  // A lookup can be retried, so it doesn't assume that an unreadable status is a success.
+  for (const record of readRecords(value, result.result ?? "", { strict: true })) {
+    checkStatus(session, kind, task.terms.intent.details, record);
   }
   // Checked last, because following this advice turns off the status check.
   if (Object.keys(details).length < fields.length) {
     throw new Invalid("what find returned lacks a field of the details; return a Found");
   }
   return { outcome: result, details };
-}
-
-/** Reports whether a Found got its options in place of its value, which would turn a failure into a success. */
-function hasMisplacedOptions({ status, value }: Found<unknown>, approved: Details): boolean {
-  if (status !== "done" || !isRecord(value)) return false;
-  const hasOnlyOptions = Object.keys(value).every((name) => name === "status" || name === "reason");
-  if (!hasOnlyOptions || !Object.hasOwn(value, "status") || value.status === approved.status) return false;
-  return value.status === "refused" || value.status === "unknown";
 }
 
 /** Records a lookup's final outcome, even if its details don't match. Requires the evidence permission. */

@@ -302,16 +302,20 @@ test("a lookup fails if a refund's status is unreadable", async () => {
   }
 });
 
-test("a lookup fails if Found gets its options in place of its value", async () => {
+test("a refund's lookup fails if Found gets its status in place of its value", async () => {
   for (const [args, want] of [
     [[{ status: "refused", reason: "card closed" }], "error"],
     [[{ status: "unknown" }], "error"],
+    [["refused"], "error"],
+    [["re_1"], "succeeded"],
     [[undefined, { status: "refused", reason: "card closed" }], "failed"],
     [[{ status: "refused" }, { status: "refused" }], "failed"],
     [[{ status: "succeeded" }], "succeeded"],
-    [[{ id: "visa_1", status: "refused" }], "succeeded"],
+    [[{ id: "order_1", status: "canceled" }], "succeeded"],
   ]) {
-    const { outcome } = await lookUpRecord("visa.decide", new Found({ amount: 5 }, ...args));
+    const { outcome } = await lookUpRecord("refund.create", new Found({ amount: 5 }, ...args));
     assert.equal(outcome.status, want, JSON.stringify(args));
   }
+  const { outcome } = await lookUpRecord("email.verify", new Found({ amount: 5 }, { status: "unknown" }));
+  assert.equal(outcome.status, "succeeded");
 });

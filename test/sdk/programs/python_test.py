@@ -28,7 +28,7 @@ from unittest import mock
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 
-from pawl_client import Action, Call, Invalid, Misconfigured, Pawl, Result, Unavailable
+from pawl_client import Action, Call, Found, Invalid, Misconfigured, Pawl, Result, Unavailable
 from pawl_client._clock import Stopwatch
 from pawl_client._connection import Connection
 from pawl_client._handler import Handler
@@ -399,6 +399,7 @@ called.wait()
             "attributes": SimpleNamespace(**fields),
             "named tuple": namedtuple("Refund", fields)(**fields),
             "enum of strings": {**fields, "status": Enum("Status", {"BAD": "failed"}).BAD},
+            "enum of codes": {**fields, "status": Enum("Status", {"FAILED": "F"}).FAILED},
             "enum of numbers": {**fields, "status": Enum("Status", ["FAILED"]).FAILED},
         }
         for name, refund in refunds.items():
@@ -442,6 +443,22 @@ called.wait()
         ):
             with self.subTest(record), self.assertRaisesRegex(Invalid, "status failed"):
                 parse_found("refund.create", record)
+
+    def test_status_in_place_of_a_founds_value_is_checked(self) -> None:
+        details = {"amount": 5}
+        handler = Handler("refund.create", lambda call: None, None, 1, False)
+        task = SimpleNamespace(id="op", details=details)
+        for value in ("refused", {"status": "unknown"}, {"status": "failed", "reason": "card closed"}):
+            found = Found(details, value)
+            with self.assertRaisesRegex(Invalid, "isn't a success"):
+                parse_found("refund.create", found)
+            with self.assertLogs("pawl"):
+                self.assertEqual(_returned_outcome(handler, task, found)["status"], "unknown")
+            with self.assertLogs("pawl"):
+                self.assertEqual(parse_found("email.verify", found).status, "succeeded")
+            self.assertEqual(parse_found("refund.create", Found(details, value, status="refused")).status, "failed")
+        for value in ("re_1", {"id": "order_1", "status": "canceled"}):
+            self.assertEqual(parse_found("refund.create", Found(details, value)).status, "succeeded")
 
     def test_lookup_fails_if_reading_to_dict_raises(self) -> None:
         with self.assertRaisesRegex(Invalid, "return a dict or a Found"):
