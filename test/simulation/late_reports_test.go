@@ -75,7 +75,7 @@ func (w *simulation) checkLateReport(o *order, before *driver.Operation, matches
 		w.violatef(o, "a late report clears the mark of a suspected duplicate")
 	case op.Erased != nil && (hasText || len(op.Result) > 0):
 		w.violatef(o, "a late report restores erased data")
-	case len(entries) > rules.MaxEntries+5: // [M6] only the few entries that change something can exceed the limit
+	case len(entries)-o.staleEntries > rules.MaxEntries+5: // [M6] only entries that change something exceed the limit
 		w.violatef(o, "the log has %d entries", len(entries))
 	}
 }
