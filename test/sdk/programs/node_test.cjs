@@ -242,7 +242,9 @@ test("a failed refund of any type isn't a success", () => {
     const refund = create({ status: "failed" });
     for (const value of [refund, { refund }, create({ refund })]) {
       const [record] = readRecords(value, "", { strict: false });
-      assert.throws(() => checkStatus({}, { name: "refund.create" }, {}, record), /status failed/, String(create));
+      const check = () => checkStatus({}, { name: "refund.create" }, {}, record);
+      assert.throws(check, Invalid, String(create));
+      assert.throws(check, /status failed/, String(create));
     }
   }
 });
