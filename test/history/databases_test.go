@@ -32,6 +32,7 @@ type database struct {
 	store        driver.Store
 	url          string
 	readCount    func() int64             // how much the database has read so far
+	checkpoint   func()                   // if set, runs before each measurement
 	noise        int64                    // how much two runs of one call can differ, in the same unit
 	insertCopies func(copies []rowCopier) // inserts a copy of an action's rows for each rowCopier
 }
@@ -127,15 +128,25 @@ func onSQLite(t *testing.T) database {
 		must.Succeed(t, err)
 		return bytes / 4096
 	}
+	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
+	must.Succeed(t, err)
+	t.Cleanup(func() { _ = db.Close() })
+	// The commit that fills the write-ahead log reads up to 1,000 pages for a checkpoint, whichever calls wrote them.
+	checkpoint := func() {
+		var busy, logged, copied int
+		must.Succeed(t, db.QueryRowContext(t.Context(), "PRAGMA wal_checkpoint(RESTART)").Scan(&busy, &logged, &copied))
+		if busy != 0 {
+			t.Fatalf("an open transaction stopped the checkpoint after %d of %d pages", copied, logged)
+		}
+	}
 	add := func(copies []rowCopier) {
-		db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
-		must.Succeed(t, err)
-		defer db.Close()
 		for _, table := range tables() {
 			copySQLiteRow(t, db, "pawl_"+table, copies)
 		}
 	}
-	return database{store: store, url: "sqlite:" + path, readCount: read, noise: 400, insertCopies: add}
+	return database{
+		store: store, url: "sqlite:" + path, readCount: read, checkpoint: checkpoint, noise: 400, insertCopies: add,
+	}
 }
 
 func copySQLiteRow(t *testing.T, db *sql.DB, table string, copies []rowCopier) {

@@ -87,11 +87,24 @@ func (w *fixture) addHistory(from, to int) {
 // measureApprovals returns what requesting, reading, approving, and running one action reads on average.
 func (w *fixture) measureApprovals() int64 {
 	const actions = 5
-	before := w.readCount()
-	for range actions {
-		w.approveAndRun(w.expand("{new}"))
+	total := w.countReads(func() {
+		for range actions {
+			w.approveAndRun(w.expand("{new}"))
+		}
+	})
+	return total / actions
+}
+
+// countReads returns how much the database reads during run.
+func (w *fixture) countReads(run func()) int64 {
+	if w.checkpoint != nil {
+		w.checkpoint()
 	}
-	return (w.readCount() - before) / actions
+	_, err := w.store.Check(w.t.Context()) // its commit empties the page caches of SQLite's readers
+	must.Succeed(w.t, err)
+	before := w.readCount()
+	run()
+	return w.readCount() - before
 }
 
 type cost struct {
@@ -102,11 +115,7 @@ type cost struct {
 // measure runs every call once, and returns what each has read.
 func (w *fixture) measure() (costs []cost) {
 	measure := func(call string, run func()) {
-		_, err := w.store.Check(w.t.Context()) // its commit empties the page caches of SQLite's readers
-		must.Succeed(w.t, err)
-		before := w.readCount()
-		run()
-		costs = append(costs, cost{call: call, read: w.readCount() - before})
+		costs = append(costs, cost{call: call, read: w.countReads(run)})
 	}
 	for _, call := range apiCalls() {
 		filled := w.expand(call)
