@@ -23,8 +23,10 @@ func (w *simulation) sendLateReports(gate *pawl.Gate, o *order) {
 	}
 	reports := 3
 	if w.rng.chance(2) {
-		reports = rules.MaxEntries + 10
+		reports = 2 * rules.MaxEntries // some are rejected without a log entry
 	}
+	// Check the log's growth, because a simulated restore rewinds the count in the row, but can't delete entries.
+	logLimit := len(w.readLog(o)) + max(0, rules.MaxEntries-w.readRecords(o.id).Operation.Entries)
 	for range reports {
 		before := w.readRecords(o.id).Operation
 		amount, user := pick(w.rng, o.amount, o.amount, "other"), pick(w.rng, o.name, o.name, "other")
@@ -52,6 +54,15 @@ func (w *simulation) sendLateReports(gate *pawl.Gate, o *order) {
 	})
 	w.logf(o.name, "a late resolution returns %s", describeError(err))
 	w.checkLateReport(o, before, true)
+	if n := len(w.readLog(o)); n > logLimit+5 { // [M6] only the few entries that change something can exceed the limit
+		w.violatef(o, "the log has %d entries", n)
+	}
+}
+
+func (w *simulation) readLog(o *order) []driver.Entry {
+	entries, err := w.store.Entries(context.Background(), o.id)
+	panicOnError(err)
+	return entries
 }
 
 const providerText = "the card is closed"
@@ -60,9 +71,7 @@ const providerText = "the card is closed"
 // the operation's details and caller.
 func (w *simulation) checkLateReport(o *order, before *driver.Operation, matches bool) {
 	op := w.readRecords(o.id).Operation
-	entries, err := w.store.Entries(context.Background(), o.id)
-	panicOnError(err)
-	hasText := slices.ContainsFunc(entries, func(e driver.Entry) bool {
+	hasText := slices.ContainsFunc(w.readLog(o), func(e driver.Entry) bool {
 		return strings.Contains(e.Reason, providerText)
 	})
 	corrected := matches && before.Status == driver.Failed && op.Status == driver.Succeeded && op.Marks != 0
@@ -75,7 +84,5 @@ func (w *simulation) checkLateReport(o *order, before *driver.Operation, matches
 		w.violatef(o, "a late report clears the mark of a suspected duplicate")
 	case op.Erased != nil && (hasText || len(op.Result) > 0):
 		w.violatef(o, "a late report restores erased data")
-	case len(entries)-o.staleEntries > rules.MaxEntries+5: // [M6] only entries that change something exceed the limit
-		w.violatef(o, "the log has %d entries", len(entries))
 	}
 }

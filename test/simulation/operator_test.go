@@ -7,7 +7,6 @@ import (
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // runOperator resolves random operations while the faults last.
@@ -126,9 +125,6 @@ func (w *simulation) restoreOperation(o *order, saved *driver.Operation) {
 	}))
 	_, err := w.store.Purge(ctx, 1)
 	panicOnError(err)
-	if saved != nil {
-		o.staleEntries = min(o.records.Operation.Entries, rules.MaxEntries) - min(saved.Entries, rules.MaxEntries)
-	}
 	if g := o.records.Grant; g != nil && saved == nil {
 		_, err := w.store.Issue(ctx, driver.Issuance{
 			StoreID: w.store.Identity().StoreID,

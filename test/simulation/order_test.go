@@ -65,9 +65,6 @@ type order struct {
 	autoApproved     bool
 	falseReports     bool // see sendLateReports
 	purged           bool
-
-	// staleEntries counts the log entries that a real restore would have removed. The driver can't delete them.
-	staleEntries int
 }
 
 func (w *simulation) newOrder(i int) *order {

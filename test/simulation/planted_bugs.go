@@ -35,6 +35,13 @@ func ownerBugs() []Bug {
 			DetectedAs: "doesn't correct a failure",
 		},
 		{
+			Name:       "the log has no limit",
+			File:       "internal/rules/change.go",
+			Old:        "c.next.Entries > MaxEntries {",
+			New:        "c.next.Entries > MaxEntries && !BUG {",
+			DetectedAs: "the log has",
+		},
+		{
 			Name:       "no second time check",
 			File:       "internal/core/owner.go",
 			Old:        "err == nil && sinceAdmission.Elapsed() <= validFor",
