@@ -1,5 +1,6 @@
 """Detects a provider's record that a function returned as a success, although its status says otherwise."""
 
+import inspect
 import re
 from collections.abc import Mapping
 from enum import Enum
@@ -80,9 +81,10 @@ def _read_record(value: object, strict: bool) -> JSON:
         return record
     try:
         converted = _read_fields(to_serializable(value), strict)
-    except (KeyError, TypeError):  # value has no conversion
-        converted = {}
-    except Exception:
+    except Exception as error:
+        has_conversion = any(inspect.getattr_static(value, name, None) for name in ("model_dump", "to_dict"))
+        if isinstance(error, KeyError | TypeError) and not has_conversion:
+            return record
         converted = {"status": UNREADABLE} if strict and not _status_of(record) else {}
     return record | converted if _status_of(record) in ("", UNREADABLE) else converted | record
 

@@ -477,6 +477,8 @@ called.wait()
             {"status": "paid", "refund": OSError},
             {"status": "paid", "refund": Lazy(status=OSError)},
             {"refund": SimpleNamespace(to_dict=lambda: 1 / 0)},
+            {"refund": SimpleNamespace(to_dict=lambda: len(None))},
+            {"refund": SimpleNamespace(model_dump=lambda mode: {}[mode])},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 with self.assertRaisesRegex(Invalid, "can't be read"):
@@ -487,6 +489,8 @@ called.wait()
             {"status": "succeeded", "state": OSError},
             {"status": OSError, "refund": {"status": "succeeded"}},
             {"refund": type("Attributes", (), {"__getattr__": {}.__getitem__})()},
+            {"refund": type("Attributes", (), {"__getattr__": {}.get})()},
+            {"refund": SimpleNamespace(id="re_1")},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 self.assertEqual(parse_found("refund.create", Lazy(fields, amount=5)).status, "succeeded")
