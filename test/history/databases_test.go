@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"log/slog"
@@ -131,12 +132,13 @@ func onSQLite(t *testing.T) database {
 	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)&_pragma=cache_size(-200000)&_txlock=immediate")
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = db.Close() })
-	// The commit that fills the write-ahead log reads up to 1,000 pages for a checkpoint, whichever calls wrote them.
+	// An automatic checkpoint reads up to 1,000 pages, which would count against the call that triggers it.
 	checkpoint := func() {
-		var busy, logged, copied int
-		must.Succeed(t, db.QueryRowContext(t.Context(), "PRAGMA wal_checkpoint(RESTART)").Scan(&busy, &logged, &copied))
-		if busy != 0 {
-			t.Fatalf("an open transaction stopped the checkpoint after %d of %d pages", copied, logged)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for busy := true; busy; { // the server's health probe can be running a checkpoint too
+			var logged, copied int
+			must.Succeed(t, db.QueryRowContext(ctx, "PRAGMA wal_checkpoint(RESTART)").Scan(&busy, &logged, &copied))
 		}
 	}
 	add := func(copies []rowCopier) {

@@ -26,7 +26,7 @@ import (
 	"github.com/pawl-go/pawl/service"
 )
 
-// fixture is a server without background work, and the command, on one database.
+// fixture is a server whose only background work is its health probe, and the command, on one database.
 type fixture struct {
 	database
 	t            *testing.T
