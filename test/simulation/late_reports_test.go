@@ -55,7 +55,7 @@ func (w *simulation) sendLateReports(gate *pawl.Gate, o *order) {
 	w.logf(o.name, "a late resolution returns %s", describeError(err))
 	w.checkLateReport(o, before, true)
 	if n := len(w.readLog(o)); n > logLimit+5 { // [M6] only the few entries that change something can exceed the limit
-		w.violatef(o, "the log has %d entries", n)
+		w.violatef(o, "the log has %d entries, and its limit is %d", n, logLimit)
 	}
 }
 
