@@ -1,6 +1,5 @@
 """Detects a provider's record that a function returned as a success, although its status says otherwise."""
 
-import inspect
 import re
 from collections.abc import Mapping
 from enum import Enum
@@ -67,7 +66,7 @@ def read_records(value: object, encoded: str, *, strict: bool) -> list[JSON]:
 
 def _read_misplaced_status(value: object) -> list[JSON]:
     """Returns a record if a Found's value is only a status, which was probably meant as its status argument."""
-    record = {"status": value} if type(value) is str else value
+    record = {"status": value} if issubclass(type(value), str | Enum) else value
     if type(record) is dict and record.keys() <= {"status", "reason"}:
         return read_records(record, "", strict=False)
     return []
@@ -82,11 +81,17 @@ def _read_record(value: object, strict: bool) -> JSON:
     try:
         converted = _read_fields(to_serializable(value), strict)
     except Exception as error:
-        has_conversion = any(inspect.getattr_static(value, name, None) for name in ("model_dump", "to_dict"))
-        if isinstance(error, KeyError | TypeError) and not has_conversion:
+        if isinstance(error, KeyError | TypeError) and not _has_conversion(value):
             return record
         converted = {"status": UNREADABLE} if strict and not _status_of(record) else {}
     return record | converted if _status_of(record) in ("", UNREADABLE) else converted | record
+
+
+def _has_conversion(value: object) -> bool:
+    try:
+        return any(callable(getattr(value, name, None)) for name in ("to_dict", "model_dump"))
+    except Exception:  # such as the KeyError of an object that wraps a dict
+        return False
 
 
 def _read_fields(value: object, strict: bool) -> JSON:

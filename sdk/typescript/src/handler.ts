@@ -1,7 +1,7 @@
 // The types that an application's perform and find functions receive, return, and throw.
 
 import type { Stopwatch } from "./clock.js";
-import { Misconfigured } from "./errors.js";
+import { Invalid, Misconfigured } from "./errors.js";
 
 /** The first argument of an action's perform and find functions. */
 export interface Call {
@@ -86,12 +86,16 @@ export class Found<V = unknown> {
   /**
    * @param details The details according to the provider's record. Pawl compares them with the approved details.
    * @param value The action's result, if it succeeded.
+   * @throws Invalid if options is a string other than "done", which would turn a failure into a success.
    */
   constructor(
     readonly details: object,
     readonly value?: V,
     options: { status?: "done" | "refused" | "unknown"; reason?: string } = {},
   ) {
+    if (typeof options === "string" && options !== "done") {
+      throw new Invalid('the third argument of Found must be an object, such as { status: "refused" }');
+    }
     this.status = options.status ?? "done";
     this.reason = options.reason ?? "";
   }

@@ -304,6 +304,13 @@ test("a lookup fails if a refund's status is unreadable", async () => {
   }
 });
 
+test("Found rejects a status in place of its options", () => {
+  for (const status of ["refused", "unknown", "failed"]) {
+    assert.throws(() => new Found({}, undefined, status), Invalid, status);
+  }
+  assert.equal(new Found({}, "re_1", "done").status, "done");
+});
+
 test("a refund's lookup fails if Found gets its status in place of its value", async () => {
   for (const [args, want] of [
     [[{ status: "refused", reason: "card closed" }], "error"],

@@ -448,7 +448,8 @@ called.wait()
         details = {"amount": 5}
         handler = Handler("refund.create", lambda call: None, None, 1, False)
         task = SimpleNamespace(id="op", details=details)
-        for value in ("refused", {"status": "unknown"}, {"status": "failed", "reason": "card closed"}):
+        member = Enum("Status", {"FAILED": "failed"}, type=str).FAILED
+        for value in ("refused", member, {"status": "unknown"}, {"status": "failed", "reason": "card closed"}):
             found = Found(details, value)
             with self.assertRaisesRegex(Invalid, "isn't a success"):
                 parse_found("refund.create", found)
@@ -479,6 +480,7 @@ called.wait()
             {"refund": SimpleNamespace(to_dict=lambda: 1 / 0)},
             {"refund": SimpleNamespace(to_dict=lambda: len(None))},
             {"refund": SimpleNamespace(model_dump=lambda mode: {}[mode])},
+            {"refund": type("Proxy", (), {"__getattr__": {"to_dict": lambda: len(None)}.get})()},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 with self.assertRaisesRegex(Invalid, "can't be read"):
