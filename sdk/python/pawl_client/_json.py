@@ -126,7 +126,15 @@ def _without_trailing_zeros(number: str) -> str:
     return number.rstrip("0").removesuffix(".") if re.fullmatch(r"-?[0-9]+\.[0-9]+", number) else number
 
 
-def to_serializable(value: object) -> object:
+def has_method(value: object, name: str) -> bool:
+    """Reports whether value has the method. Unlike hasattr, it raises no error."""
+    try:
+        return callable(getattr(value, name, None))
+    except Exception:  # such as the KeyError of an object that wraps a dict
+        return False
+
+
+def to_serializable(value: Any) -> object:
     """Converts common types that the json module can't serialize. Raises TypeError for other types."""
     if isinstance(value, Decimal | uuid.UUID):
         return str(value)
@@ -136,9 +144,9 @@ def to_serializable(value: object) -> object:
         return dict(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return dataclasses.asdict(value)
-    if hasattr(value, "model_dump"):  # Pydantic
+    if has_method(value, "model_dump"):  # Pydantic
         return value.model_dump(mode="json")
-    if hasattr(value, "to_dict"):  # such as Stripe's objects
+    if has_method(value, "to_dict"):  # such as Stripe's objects
         return value.to_dict()
     raise TypeError(f"{type(value).__name__} can't be written as JSON")
 

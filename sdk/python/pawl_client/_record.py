@@ -6,7 +6,7 @@ from enum import Enum
 
 from ._errors import Invalid
 from ._handler import Found, Handler
-from ._json import JSON, decode_result, to_serializable
+from ._json import JSON, decode_result, has_method, to_serializable
 from ._session import log
 
 # Statuses that are the goal of a kind whose name has one of these verbs.
@@ -81,17 +81,11 @@ def _read_record(value: object, strict: bool) -> JSON:
     try:
         converted = _read_fields(to_serializable(value), strict)
     except Exception as error:
-        if isinstance(error, KeyError | TypeError) and not _has_conversion(value):
+        has_conversion = has_method(value, "model_dump") or has_method(value, "to_dict")
+        if isinstance(error, KeyError | TypeError) and not has_conversion:
             return record
         converted = {"status": UNREADABLE} if strict and not _status_of(record) else {}
     return record | converted if _status_of(record) in ("", UNREADABLE) else converted | record
-
-
-def _has_conversion(value: object) -> bool:
-    try:
-        return any(callable(getattr(value, name, None)) for name in ("to_dict", "model_dump"))
-    except Exception:  # such as the KeyError of an object that wraps a dict
-        return False
 
 
 def _read_fields(value: object, strict: bool) -> JSON:

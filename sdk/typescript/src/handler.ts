@@ -2,6 +2,7 @@
 
 import type { Stopwatch } from "./clock.js";
 import { Invalid, Misconfigured } from "./errors.js";
+import { failed, pending } from "./statuses.js";
 
 /** The first argument of an action's perform and find functions. */
 export interface Call {
@@ -86,14 +87,14 @@ export class Found<V = unknown> {
   /**
    * @param details The details according to the provider's record. Pawl compares them with the approved details.
    * @param value The action's result, if it succeeded.
-   * @throws Invalid if options is a string other than "done", which would turn a failure into a success.
+   * @throws Invalid if options is a status such as "refused" or "pending" instead of an object.
    */
   constructor(
     readonly details: object,
     readonly value?: V,
     options: { status?: "done" | "refused" | "unknown"; reason?: string } = {},
   ) {
-    if (typeof options === "string" && options !== "done") {
+    if (typeof options === "string" && [...failed, ...pending].includes(String(options).toLowerCase())) {
       throw new Invalid('the third argument of Found must be an object, such as { status: "refused" }');
     }
     this.status = options.status ?? "done";

@@ -5,11 +5,8 @@ import { Found, type Kind } from "./handler.js";
 import { type Details, isRecord } from "./json.js";
 import { decodeResult } from "./result.js";
 import type { Session } from "./session.js";
+import { canceled, declined, failed, pending } from "./statuses.js";
 
-const canceled = ["canceled", "cancelled"];
-const declined = ["declined", "denied", "refused", "rejected"];
-const failed = [...canceled, ...declined, "failed", "failure", "error"];
-const pending = ["pending", "processing", "in_progress", "queued", "requires_action", "unknown"];
 const unreadable = "(unreadable)";
 // Kinds that only concern a refund, such as refund.notify and refund_request.create.
 const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;

@@ -305,10 +305,12 @@ test("a lookup fails if a refund's status is unreadable", async () => {
 });
 
 test("Found rejects a status in place of its options", () => {
-  for (const status of ["refused", "unknown", "failed"]) {
+  for (const status of ["refused", "unknown", "FAILED"]) {
     assert.throws(() => new Found({}, undefined, status), Invalid, status);
   }
-  assert.equal(new Found({}, "re_1", "done").status, "done");
+  for (const status of ["done", "succeeded", ""]) {
+    assert.equal(new Found({}, "re_1", status).status, "done", status);
+  }
 });
 
 test("a refund's lookup fails if Found gets its status in place of its value", async () => {

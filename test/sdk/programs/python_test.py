@@ -481,6 +481,7 @@ called.wait()
             {"refund": SimpleNamespace(to_dict=lambda: len(None))},
             {"refund": SimpleNamespace(model_dump=lambda mode: {}[mode])},
             {"refund": type("Proxy", (), {"__getattr__": {"to_dict": lambda: len(None)}.get})()},
+            {"refund": type("Proxy", (), {"__getattr__": {"model_dump": lambda mode: {}[mode]}.__getitem__})()},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 with self.assertRaisesRegex(Invalid, "can't be read"):
@@ -496,6 +497,13 @@ called.wait()
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 self.assertEqual(parse_found("refund.create", Lazy(fields, amount=5)).status, "succeeded")
+
+    def test_object_that_wraps_a_dict_is_converted(self) -> None:
+        methods = {"to_dict": lambda: {"id": "re_1"}}
+        refund = type("Proxy", (), {"__getattr__": methods.__getitem__})()
+        lookup = parse_found("refund.create", {"amount": 5, "refund": refund})
+        self.assertEqual(lookup.status, "succeeded")
+        self.assertIn("re_1", lookup.outcome["result"])
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])
