@@ -31,11 +31,13 @@ const (
 	Third Release = "b186fa060c4de3c0bb69fa8c49e3b535abfb8686"
 	// Fourth, version 0.4, adds indexes, the move to PostgreSQL, and the cancellation of tool calls.
 	Fourth Release = "3f24a89c9e650c6d1f9ee71d977b52bf43dc8752"
+	// Fifth, version 1.0, adds the search for tool calls, pending results in the packages, and an index of actions.
+	Fifth Release = "b0e2633872b1de4272d4e6f635661839de71bda9"
 )
 
 // Releases returns all releases, oldest first.
 func Releases() []Release {
-	return []Release{First, Second, Third, Fourth}
+	return []Release{First, Second, Third, Fourth, Fifth}
 }
 
 // AtLeast reports whether r is the release first or a later one.
