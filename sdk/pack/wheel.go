@@ -3,15 +3,16 @@ package main
 import (
 	"archive/zip"
 	"bytes"
+	"compress/flate"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"strings"
-	"time"
 )
 
 // A wheel is a package for pip, in the "binary distribution format" of the Python Packaging User Guide.
@@ -98,25 +99,52 @@ func (r release) writeWheel(w wheel) error {
 	return os.WriteFile(filepath.Join(r.outDir, name), archive, 0o644)
 }
 
+const (
+	zipVersion = 20                        // 2.0, the first version of the format with Deflate
+	zipDate    = (2020-1980)<<9 | 1<<5 | 1 // 2020-01-01 as an MS-DOS date
+)
+
 // zipFiles returns a zip archive of files. It uses a fixed modification time, so that builds are reproducible.
 func zipFiles(files []wheelFile) ([]byte, error) {
 	var archive bytes.Buffer
 	z := zip.NewWriter(&archive)
 	for _, f := range files {
-		header := &zip.FileHeader{
-			Name:     f.path,
-			Method:   zip.Deflate,
-			Modified: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC),
-		}
-		header.SetMode(f.mode)
-		content, err := z.CreateHeader(header)
+		compressed, err := deflate(f.data)
 		if err != nil {
 			return nil, err
 		}
-		if _, err := content.Write(f.data); err != nil {
+		header := &zip.FileHeader{
+			Name:               f.path,
+			Method:             zip.Deflate,
+			CreatorVersion:     zipVersion,
+			ReaderVersion:      zipVersion,
+			ModifiedDate:       zipDate, //nolint:staticcheck // CreateRaw ignores Modified
+			CRC32:              crc32.ChecksumIEEE(f.data),
+			CompressedSize64:   uint64(len(compressed)),
+			UncompressedSize64: uint64(len(f.data)),
+		}
+		header.SetMode(f.mode)
+		content, err := z.CreateRaw(header) // CreateHeader adds a data descriptor, which PyPI rejects
+		if err != nil {
+			return nil, err
+		}
+		if _, err := content.Write(compressed); err != nil {
 			return nil, err
 		}
 	}
 	err := z.Close()
 	return archive.Bytes(), err
+}
+
+func deflate(data []byte) ([]byte, error) {
+	var compressed bytes.Buffer
+	w, err := flate.NewWriter(&compressed, flate.DefaultCompression)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(data); err != nil {
+		return nil, err
+	}
+	err = w.Close()
+	return compressed.Bytes(), err
 }
