@@ -8,6 +8,7 @@ from typing import Any, Literal
 from ._clock import Stopwatch
 from ._errors import Invalid, Misconfigured
 from ._json import JSON
+from ._signature import read_signature
 
 Function = Callable[..., Any]
 
@@ -91,8 +92,7 @@ class Handler:
         self.perform_is_async = _is_async(perform)
         self.find_is_async = find is not None and _is_async(find)
         self.has_async = self.perform_is_async or self.find_is_async
-        # A decorator can supply arguments, so use the signature of the outermost function.
-        self._signatures = [inspect.signature(function, follow_wrapped=False) for function in functions]
+        self._signatures = [read_signature(function) for function in functions]
         self._valid_keys: frozenset[str] | None = None  # caches the last keys that passed validate_details
 
     def validate_details(self, details: JSON) -> None:

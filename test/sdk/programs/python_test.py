@@ -4,6 +4,7 @@ import asyncio
 import contextvars
 import dataclasses
 import datetime
+import functools
 import itertools
 import json
 import multiprocessing
@@ -362,6 +363,40 @@ called.wait()
             for response in cut + invalid:
                 self.assertRaises(OSError, read, response)
             self.assertRaisesRegex(OSError, "invalid chunk", read, chunked + b"-1\r\n")  # before it reads the rest
+
+    def test_annotations_are_not_evaluated(self) -> None:
+        evaluated = []
+
+        class Annotations(dict[str, object]):
+            def __len__(self) -> int:  # before Python 3.14, only reading the annotations can be detected
+                evaluated.append("read")
+                return 0
+
+        def function(call: Call, amount: evaluated.append("function"), why: str = "", *, fee: int = 0) -> None: ...
+
+        class Service:
+            def __call__(self, call: Call, amount: evaluated.append("method")) -> None: ...
+
+        class Factory:
+            def __new__(cls, call: Call, amount: evaluated.append("constructor")) -> Any: ...
+
+        @dataclasses.dataclass
+        class Refund:
+            call: Call
+            amount: evaluated.append("field")
+
+        if sys.version_info < (3, 14):
+            for annotated in function, Service.__call__, Factory.__new__, Refund.__init__:
+                annotated.__annotations__ = Annotations()
+        wrapper = functools.wraps(function)(lambda call, amount: None)
+        partial = functools.partial(Service.__call__, Service())
+        for perform in function, wrapper, partial, Service(), Service().__call__, Factory, Refund:
+            evaluated.clear()
+            with self.subTest(perform), closing(Pawl()) as pawl:
+                action = pawl.action(KIND, find=perform)(perform)
+                self.assertEqual(once(action, amount=5).status, "done")
+                self.assertRaises(Invalid, once, action, other=5)
+                self.assertEqual(evaluated, [])
 
     def test_suspended_time_counts(self) -> None:
         watch = Stopwatch()
