@@ -57,7 +57,11 @@ class _FinalResponse(http.client.HTTPResponse):
 
 
 class Connection:
-    """One connection. It never resends or reconnects, so its user knows about every attempt."""
+    """One connection. It never resends or reconnects, so its user knows about every attempt.
+
+    A test library such as vcrpy can replace http.client's classes. Its connection may have no socket, and its response
+    may lack the undocumented attributes length and will_close, or give them another meaning.
+    """
 
     def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
         self._http = (
@@ -65,7 +69,6 @@ class Connection:
             if tls
             else http.client.HTTPConnection(host, port, timeout=timeout)
         )
-        self._http.auto_open = 0
         self._http.response_class = _FinalResponse
         try:
             self._http.connect()
@@ -73,6 +76,8 @@ class Connection:
             self._http.close()
             raise
         self._socket = self._http.sock  # http.client can drop its reference before it has read the body
+        if self._socket:
+            self._http.auto_open = 0
         self._idle = Stopwatch()
         self.stays_open = True
 
@@ -81,7 +86,8 @@ class Connection:
 
         Raises OSError if no complete response arrives. The caller must then close the connection.
         """
-        self._socket.settimeout(timeout)
+        if self._socket:
+            self._socket.settimeout(timeout)
         try:
             self._http.request("GET" if data is None else "POST", path, data, headers)
             with self._http.getresponse() as response:
@@ -90,9 +96,11 @@ class Connection:
             raise MalformedResponse("the connection was closed, or the response isn't valid HTTP") from None
         if len(body) > MAX_BODY_BYTES:
             raise MalformedResponse("the response is too large")
-        if response.length:  # http.client raises no error if the connection ends during a read with a limit
+        is_from_socket = isinstance(response, _FinalResponse)
+        # http.client raises no error if the connection ends during a read with a limit.
+        if is_from_socket and response.length:
             raise MalformedResponse("the response was cut off")
-        self.stays_open = not response.will_close
+        self.stays_open = is_from_socket and not response.will_close
         self._idle = Stopwatch()
         return RawResponse(response.status, {name.lower(): value for name, value in response.getheaders()}, body)
 
@@ -108,6 +116,8 @@ class Connection:
 
     def interrupt(self) -> None:
         """Aborts an exchange that is blocked in another thread."""
+        if not self._socket:
+            return
         with contextlib.suppress(OSError):
             socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # SSLSocket.shutdown isn't thread-safe
 

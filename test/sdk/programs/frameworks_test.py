@@ -1,4 +1,4 @@
-"""Runs the package in Django and gunicorn. languages_test.go runs it."""
+"""Runs the package with Django, gunicorn, and vcrpy. languages_test.go runs it."""
 
 import asyncio
 import json
@@ -7,12 +7,15 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from contextlib import closing
 from urllib.request import urlopen
 
+import vcr
 from django import conf
 from django.db import connection
 
 from pawl_client import Call, Pawl
+from pawl_client._connection import Connection
 
 
 class Tests(unittest.TestCase):
@@ -54,6 +57,22 @@ class Tests(unittest.TestCase):
         with urlopen(url, timeout=100) as response:
             # An import in a background thread breaks a child only if the fork interrupts it, so allow none.
             self.assertEqual(json.load(response), {"value": "preloaded", "late_imports": []})
+
+    def test_vcrpy_records_replays_and_passes_through(self) -> None:
+        def once(id: str) -> object:
+            with closing(Pawl()) as pawl:
+                return pawl.action("python.once")(lambda call: id).once(id, {}, user="alice", wait=100).value
+
+        with tempfile.TemporaryDirectory() as directory:
+            path = directory + "/cassette.yaml"
+            with vcr.use_cassette(path):
+                self.assertEqual(once("recorded"), "recorded")
+            with vcr.use_cassette(path) as cassette:
+                self.assertEqual(once("recorded"), "recorded")
+                self.assertTrue(cassette.all_played)
+                Connection("127.0.0.1", 0, None, 1).interrupt()  # a replay has no socket
+            with vcr.use_cassette(path, ignore_localhost=True):
+                self.assertEqual(once("passed-through"), "passed-through")
 
 
 unittest.main()
