@@ -35,6 +35,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 		"only Node.js":      func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "node_test.cjs") },
 		"Python frameworks": func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "frameworks_test.py") },
 		"an ESM bundle":     r.testBundle,
+		"OpenTelemetry":     r.testTracing,
 		"types":             r.testTypes,
 		"the manual":        r.testReferenceExamples,
 	}
@@ -95,6 +96,16 @@ func (r *harness) testBundle(t *testing.T) {
 		"--bundle", "--minify", "--format=esm", "--platform=node", "--outfile="+filepath.Join(dir, "bundle.mjs"))
 	if got := r.run(t, dir, r.serverEnv(t), r.node, "bundle.mjs"); got != "ran\n" {
 		t.Errorf("the bundle printed %q", got)
+	}
+}
+
+// testTracing runs an action under OpenTelemetry, which starts before or after the package is loaded.
+func (r *harness) testTracing(t *testing.T) {
+	env := append(r.serverEnv(t), "NODE_PATH="+r.nodeModules)
+	for _, loader := range []string{"import", "require"} {
+		for _, order := range []string{"before", "after"} {
+			r.run(t, r.clientProjectDir, env, r.node, "traced.mjs", loader, order)
+		}
 	}
 }
 

@@ -69,7 +69,7 @@ export class Address {
   readonly #host: string;
   readonly #port: string;
   readonly #prefix: string;
-  readonly #headers: string[];
+  readonly #headers: Headers;
   readonly #tls: SecureContextOptions | undefined;
 
   constructor(url: string, token: string, tls: SecureContextOptions | undefined) {
@@ -80,7 +80,7 @@ export class Address {
     this.#host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
     this.#port = port;
     this.#prefix = pathname.replace(/\/+$/, "");
-    this.#headers = ["Host", host, "Authorization", `Bearer ${token}`, "User-Agent", "pawl-client (typescript)"];
+    this.#headers = { Host: host, Authorization: `Bearer ${token}`, "User-Agent": "pawl-client (typescript)" };
     this.#tls = tls;
   }
 
@@ -91,8 +91,11 @@ export class Address {
 
   /** Starts a request. The path is sent verbatim, because URL parsing would resolve an ID such as "..". */
   createRequest(agent: Agent, path: string, data: string | undefined, extra: Headers = {}): ClientRequest {
-    const headers = this.#headers.concat(...Object.entries(extra)); // a list is faster than an object
-    if (data) headers.push("Content-Type", "application/json", "Content-Length", String(Buffer.byteLength(data)));
+    const headers = { ...this.#headers, ...extra }; // tracing libraries corrupt headers that are passed as a list
+    if (data) {
+      headers["Content-Type"] = "application/json";
+      headers["Content-Length"] = String(Buffer.byteLength(data));
+    }
     return (this.#isSecure ? https : http).request({
       agent,
       method: data ? "POST" : "GET",
