@@ -115,6 +115,9 @@ func (r *harness) testTypes(t *testing.T) {
 	r.run(t, r.clientProjectDir, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
 		"--strict", "--declaration", "--outDir", t.TempDir(), "--module", "nodenext", "--skipLibCheck",
 		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "typed.mts")
+	// By default, the compiler checks the package's declarations too, and doesn't load @types/node.
+	r.run(t, r.clientProjectDir, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
+		"--noEmit", "--module", "nodenext", "typed.mts")
 }
 
 // testReferenceExamples runs the programs of the reference page. Python performs the action, and TypeScript gets its

@@ -1,10 +1,10 @@
 // The public API: the client, and the actions that are registered with it.
 
-import type { SecureContextOptions } from "node:tls";
 import { Invalid, Misconfigured, toPublicError } from "./errors.js";
 import { defaultTimeoutMs, type Handler, Kind } from "./handler.js";
 import { Address, checkSettings } from "./http.js";
 import { copyDetails } from "./json.js";
+import type { SecureContextOptions } from "./node-types.js";
 import { leaseMarginMs } from "./owner.js";
 import type { Recorded } from "./recorded.js";
 import { Recovery } from "./recovery.js";

@@ -1,11 +1,10 @@
 // The HTTP client for the Pawl server: connection pooling, retries, and the mapping of responses to errors.
 
-import type { Agent, ClientRequest, IncomingMessage } from "node:http";
-import type { SecureContextOptions } from "node:tls";
 import { http, https } from "./builtins.js";
 import { Backoff, Stopwatch, sleep } from "./clock.js";
 import { asProblem, Misconfigured, notPawl, Problem, storedReasons } from "./errors.js";
 import { isRecord } from "./json.js";
+import type { Agent, ClientRequest, IncomingMessage, SecureContextOptions } from "./node-types.js";
 import type { Operation } from "./result.js";
 import type { Shape } from "./shapes.js";
 
