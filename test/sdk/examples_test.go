@@ -74,6 +74,7 @@ console.log((await receipt.once("receipt-17", { order: "17" })).status);`},
 func TestExamplesRefundAtMostOnce(t *testing.T) {
 	t.Parallel()
 	r := &harness{tools: requireTools(t)}
+	r.python = r.pinnedPython // it has FastAPI
 	r.binary = releasedtest.Build(t, releasedtest.Root(t))
 	r.clientProjectDir = r.newProject(t)
 	rows := []struct {

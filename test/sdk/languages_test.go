@@ -33,7 +33,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 	return map[string]func(*testing.T){
 		"only Python":       func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "python_test.py") },
 		"only Node.js":      func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "node_test.cjs") },
-		"Python frameworks": func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "frameworks_test.py") },
+		"Python frameworks": func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "frameworks_test.py") },
 		"an ESM bundle":     r.testBundle,
 		"OpenTelemetry":     r.testTracing,
 		"types":             r.testTypes,
@@ -111,7 +111,7 @@ func (r *harness) testTracing(t *testing.T) {
 
 // testTypes checks programs that mark each expected type error. Both checkers reject a marker without an error.
 func (r *harness) testTypes(t *testing.T) {
-	r.run(t, r.clientProjectDir, nil, r.python, "-m", "mypy", "--strict", "--cache-dir", os.DevNull, "typed.py")
+	r.run(t, r.clientProjectDir, nil, r.pinnedPython, "-m", "mypy", "--strict", "--cache-dir", os.DevNull, "typed.py")
 	r.run(t, r.clientProjectDir, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
 		"--strict", "--declaration", "--outDir", t.TempDir(), "--module", "nodenext", "--skipLibCheck",
 		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "typed.mts")

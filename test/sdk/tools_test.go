@@ -17,7 +17,8 @@ import (
 type tools struct {
 	python, ruff, node, nodeModules, cache string
 
-	sdk string // the directory with the sources of the packages
+	pinnedPython string // has mypy and the frameworks; the same as python unless PAWL_NEWEST is set
+	sdk          string // the directory with the sources of the packages
 }
 
 func requireTools(t *testing.T) tools {
@@ -29,13 +30,21 @@ func requireTools(t *testing.T) tools {
 			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
 		}
 	}
+	runtimes := cache
+	if os.Getenv("PAWL_NEWEST") != "" {
+		runtimes = filepath.Join(cache, "newest")
+		if _, err := os.Stat(filepath.Join(runtimes, "installed")); err != nil {
+			needtest.Missing(t, "the newest Python and Node.js aren't installed; run sdk/setup newest")
+		}
+	}
 	return tools{
-		python:      filepath.Join(cache, "python/bin/python"),
-		ruff:        filepath.Join(cache, "python/bin/ruff"),
-		node:        filepath.Join(cache, "node/bin/node"),
-		nodeModules: filepath.Join(cache, "npm/node_modules"),
-		cache:       cache,
-		sdk:         "../../sdk",
+		python:       filepath.Join(runtimes, "python/bin/python"),
+		pinnedPython: filepath.Join(cache, "python/bin/python"),
+		ruff:         filepath.Join(cache, "python/bin/ruff"),
+		node:         filepath.Join(runtimes, "node/bin/node"),
+		nodeModules:  filepath.Join(runtimes, "npm/node_modules"),
+		cache:        cache,
+		sdk:          "../../sdk",
 	}
 }
 
@@ -128,7 +137,7 @@ func TestLintersAndTypes(t *testing.T) {
 	ruff := []string{"--no-cache", "--config", "pyproject.toml", ".", programs, benchmarks, site, recording}
 	s.run(t, "../../sdk/python", nil, append([]string{s.ruff, "check"}, ruff...)...)
 	s.run(t, "../../sdk/python", nil, append([]string{s.ruff, "format", "--diff"}, ruff...)...)
-	mypy := []string{s.python, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy")}
+	mypy := []string{s.pinnedPython, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy")}
 	s.run(t, "../../sdk/python", nil, append(mypy, "pawl_client", site, recording)...)
 	source := s.typescript(t)
 	must.Succeed(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
