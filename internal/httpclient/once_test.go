@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"go/build"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -156,7 +158,11 @@ func TestNaiveTransportsResendRequest(t *testing.T) {
 		t.Errorf("without GetBody, the request arrived %d times over HTTP/1", n)
 	}
 	noKey := withRequestEdit(func(r *http.Request) { r.GetBody, r.Header = nil, http.Header{} })
-	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != 2 {
+	want := int32(2)
+	if slices.Contains(build.Default.ReleaseTags, "go1.27") { // it doesn't retry after PROTOCOL_ERROR
+		want = 1
+	}
+	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != want {
 		t.Errorf("without GetBody and the key, the request arrived %d times over HTTP/2", n)
 	}
 }
