@@ -90,3 +90,11 @@ func TestFormatOfProviderID(t *testing.T) {
 	formattest.WantBytes(t, WithProviderID(PendingReason("its status is pending"), "re_1"), stored)
 	formattest.WantBytes(t, ProviderID(stored), "re_1")
 }
+
+// The compiler determines whether the replacement for invalid UTF-8 is escaped.
+func TestFormatOfInvalidUTF8DoesNotMakeResultsDiffer(t *testing.T) {
+	escaped := []byte(`{"note":"a\ufffd","count":1}`)
+	if !sameResult(escaped, []byte("{\"note\":\"a\ufffd\",\"count\":1}")) {
+		t.Error("one result from two builds counts as a suspected duplicate")
+	}
+}

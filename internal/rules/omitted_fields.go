@@ -14,7 +14,6 @@ import (
 	"sync"
 
 	jsonv2 "github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
 // This file finds the fields of a Go intent that JSON omits without an error. Nobody approves such a value, two intents
@@ -322,6 +321,6 @@ func encodeValue(v reflect.Value) []byte {
 	if !v.CanInterface() {
 		return nil
 	}
-	text, _ := jsonv2.Marshal(v.Interface(), jsonv1.DefaultOptionsV1()) // Encode returns any error
+	text, _ := jsonv2.Marshal(v.Interface(), IntentOptions()) // Encode returns any error
 	return text
 }

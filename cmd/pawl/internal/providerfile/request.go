@@ -251,13 +251,4 @@ func typeOf(value json.RawMessage) string {
 	}[value[0]], "a number")
 }
 
-// encode returns value as compact JSON, without HTML escaping.
-func encode(value any) json.RawMessage {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(value) // can't fail: callers pass only maps, slices, strings, and valid JSON
-	return bytes.TrimSpace(b.Bytes())
-}
-
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

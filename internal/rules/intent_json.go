@@ -1,0 +1,64 @@
+package rules
+
+import (
+	"encoding"
+	"encoding/json"
+	"errors"
+	"reflect"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+)
+
+// This file keeps the stored form of a Go intent independent of the compiler. From Go 1.27 on, the JSON module is an
+// alias of the standard library, which encodes some values differently. Two builds would then reject each other's
+// approved actions. A hook that returns errors.ErrUnsupported leaves its value to the default encoding.
+
+// IntentOptions returns the options for encoding and decoding a Go intent. They follow the rules of encoding/json,
+// except that a json.Number is a JSON string.
+func IntentOptions() jsonv2.Options { return intentOptions }
+
+//nolint:gochecknoglobals // immutable, and shared because it caches the hooks that apply to each type
+var intentOptions = jsonv2.JoinOptions(
+	jsonv1.DefaultOptionsV1(),
+	jsonv2.WithMarshalers(jsonv2.JoinMarshalers(
+		jsonv2.MarshalToFunc(encodeNumber),
+		jsonv2.MarshalToFunc(rejectEmbeddedNumber),
+		jsonv2.MarshalToFunc(encodeStringKey[encoding.TextMarshaler]),
+		jsonv2.MarshalToFunc(encodeStringKey[encoding.TextAppender]),
+	)),
+	jsonv2.WithUnmarshalers(jsonv2.UnmarshalFromFunc(decodeNumber)),
+)
+
+func encodeNumber(e *jsontext.Encoder, n *json.Number) error {
+	return jsonv2.MarshalEncode(e, (*string)(n))
+}
+
+func decodeNumber(d *jsontext.Decoder, n *json.Number) error {
+	return jsonv2.UnmarshalDecode(d, (*string)(n))
+}
+
+// rejectEmbeddedNumber rejects a struct that inherits the JSON methods that json.Number has from Go 1.27 on. No option
+// bypasses those methods, so the struct can't get its stored form.
+func rejectEmbeddedNumber(_ *jsontext.Encoder, pointer jsonv2.MarshalerTo) error {
+	t, number := reflect.TypeOf(pointer).Elem(), reflect.TypeFor[json.Number]()
+	if t.Kind() != reflect.Struct || !number.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) {
+		return errors.ErrUnsupported
+	}
+	if f, _ := t.FieldByName("Number"); f.Anonymous && (f.Type == number || f.Type == reflect.PointerTo(number)) {
+		return errors.New("the encoding of an embedded json.Number depends on the version of Go; " +
+			"name the field Number, which keeps its stored form")
+	}
+	return errors.ErrUnsupported
+}
+
+// encodeStringKey encodes a map key of a string type as that string. Go 1.27.0 and 1.27.1 would call its text method.
+func encodeStringKey[T any](e *jsontext.Encoder, pointer T) error {
+	value := reflect.ValueOf(pointer).Elem()
+	container, length := e.StackIndex(e.StackDepth())
+	if isKey := container == '{' && length%2 == 0; !isKey || value.Kind() != reflect.String {
+		return errors.ErrUnsupported
+	}
+	return e.WriteToken(jsontext.String(value.String()))
+}
