@@ -138,6 +138,7 @@ func (s *Store) examineServer(ctx context.Context, d *deployment) error {
 		d.Problems = []string{"MongoDB " + build.Version + " lacks the command bulkWrite; upgrade to version 8"}
 		return nil
 	}
+	d.Warnings = append(d.Warnings, rules.VersionWarnings("MongoDB", build.Numbers[0], rules.NewestTestedMongoDB)...)
 	switch d.viaRouter = h.Msg == "isdbgrid"; {
 	case d.viaRouter:
 		d.Guarantee = "all instances share the store, " +

@@ -66,6 +66,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 	for name, test := range map[string]func(*testing.T, string){
 		"late admissions": testLateAdmissions, "a wrong clock": testClockSkew, "an open transaction": testRuleWaitsForOpenTx, "transactions": testExecuteTx,
 		"groups": testOversizedBatch, "text": testDollarStrings, "format 1": testFormat1RoundTrip, "unsafe collections": testUnsafeCollections, "other settings": testSettingsMismatch,
+		"untested version":  testUntestedVersion,
 		"recorded timings":  testTimingsAreAudited,
 		"a lost collection": testDroppedCollection, "an idle cluster time": testIdleClusterTime, "nothing written": testUnsentErrorReasons,
 		"busy transactions": testBusyTransactions, "an old reading": testStaleSnapshot, "a late commit": testCommitTimeout,

@@ -1,4 +1,4 @@
-// Package pgstore implements Pawl's store on PostgreSQL 15 to 18. The store holds operations, grants, and
+// Package pgstore implements Pawl's store on PostgreSQL 15 or later. The store holds operations, grants, and
 // approval requests, and all instances that connect to the same database and schema share it. Open a store, and
 // pass it to pawl.New:
 //

@@ -33,7 +33,6 @@ func isNotPrimary(err error) bool { return errors.Is(err, errStandby) || errors.
 const (
 	diskFullCode = "53100"
 	readOnlyCode = "25006"
-	readOnlyExpr = "pg_catalog.current_setting('default_transaction_read_only')"
 )
 
 // errUnreplicated is the error of a commit that succeeded on the primary, but may not have reached a standby.

@@ -291,26 +291,33 @@ func TestReadOnlyDatabaseGetsNoWrites(t *testing.T) { // [A1, A14]
 	})
 }
 
+// firstWrites returns the ways to write that each check for a read-only database on an open connection.
+func firstWrites() map[string]func(context.Context, *Store, driver.NewOperation) error {
+	return map[string]func(context.Context, *Store, driver.NewOperation) error{
+		"PerformTx": func(ctx context.Context, s *Store, n driver.NewOperation) error {
+			return perform(ctx, s, n, execFunc(""))
+		},
+		"InTx": func(ctx context.Context, s *Store, _ driver.NewOperation) error {
+			return s.InTx(ctx, func(context.Context, pgx.Tx, driver.Writer) error { return nil })
+		},
+		"Admit": func(ctx context.Context, s *Store, n driver.NewOperation) error {
+			_, _, err := s.Admit(ctx, n)
+			return err
+		},
+	}
+}
+
 // TestReadOnlyServerGetsNoWritesFromOpenSessions: a reload of the server's configuration also reaches the
 // sessions that are open.
 func TestReadOnlyServerGetsNoWritesFromOpenSessions(t *testing.T) { // [A1, A14]
 	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	p := newFixture(t, server.Database(t))
 	for _, via := range []*fixture{p, {dsn: server.Pooler(t, p.dsn), schema: p.schema}} {
-		for _, first := range []func(*Store, driver.NewOperation) error{
-			func(s *Store, n driver.NewOperation) error { return perform(t.Context(), s, n, execFunc("")) },
-			func(s *Store, _ driver.NewOperation) error {
-				return s.InTx(t.Context(), func(context.Context, pgx.Tx, driver.Writer) error { return nil })
-			},
-			func(s *Store, n driver.NewOperation) error {
-				_, _, err := s.Admit(t.Context(), n)
-				return err
-			},
-		} {
+		for _, first := range firstWrites() {
 			s := via.open(t, longTimeout())
 			n := grantedOp(t, s)
 			server.Reload(t, readOnlySetting, "on")
-			wantError(t, first(s, n), driver.ErrNotConfirmed, "read-only")
+			wantError(t, first(t.Context(), s, n), driver.ErrNotConfirmed, "read-only")
 			wantReadOnlyErrors(t, s, n)
 			server.Reload(t, readOnlySetting, "off")
 			mustAdmit(t, s, n)

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
@@ -103,6 +104,11 @@ func (v serverInfo) findProblems(schema string) (all []string) {
 	return all
 }
 
+// versionWarnings returns a warning if the server is newer than any that Pawl was tested with.
+func (v serverInfo) versionWarnings() []string {
+	return rules.VersionWarnings("PostgreSQL", v.version/10000, rules.NewestTestedPostgres)
+}
+
 // collectFacts returns the problems, warnings, and settings of an existing store.
 func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts, err error) {
 	v, err := s.readServerInfo(ctx, sess)
@@ -111,6 +117,7 @@ func (s *Store) collectFacts(ctx context.Context, sess session) (f driver.Facts,
 	}
 	t := s.identity.Timings
 	f.Problems = v.findProblems(s.options.Schema)
+	f.Warnings = v.versionWarnings()
 	f.Guarantee = "all instances that connect to this server share the store; " +
 		"a used grant stays used after a crash of the server, but not after a failover"
 	if s.replicated {

@@ -45,6 +45,14 @@ const (
 	readOnlySetting   = "default_transaction_read_only"
 )
 
+// readOnlyExpr is "on" if the session or its database is read-only, and otherwise "off". readOnlySetting has that value
+// for the rest of the transaction, so that the session condition sees it [A1, A14].
+//
+// The session's "off" isn't enough, because PgBouncer 1.26 remembers that value, and sets it in each new session. NULL
+// resets the setting to what the session started with.
+const readOnlyExpr = "CASE WHEN pg_catalog.current_setting('" + readOnlySetting + "')::boolean THEN 'on'" +
+	" ELSE pg_catalog.set_config('" + readOnlySetting + "', NULL, true) END"
+
 // pawlSettings returns the settings that Pawl needs on a server version. bound is the AdmissionBound, the
 // longest time that an admission may take.
 func pawlSettings(version int, bound time.Duration) []setting {
@@ -156,7 +164,7 @@ func (s *Store) initSettings(ctx context.Context, sess session) error {
 		}
 	}
 	shared := s.server.pooled || hasLoginTrigger || s.options.AfterConnect != nil
-	s.setPawlSettings = statement{sql: "SELECT " + setConfigExpr(s.settings, "true")}
+	s.setPawlSettings = statement{sql: "SELECT " + setConfigExpr(s.settings, "true") + ", " + readOnlyExpr}
 	s.setUserSettings, s.userTxSQL = statement{sql: "SELECT " + setConfigExpr(user, "true")},
 		s.newUserTxSQL(user, shared, preset, userSettable)
 	s.sessionTemplate = s.newSessionTemplate()

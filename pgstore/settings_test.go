@@ -76,6 +76,9 @@ func TestCase_CA22_EachSetting(t *testing.T) {
 			if !known && major != pgtest.NewestVersion(t) {
 				continue // there are hundreds, and the versions hardly differ
 			}
+			if name == "standard_conforming_strings" && !allowsNonstandardStrings(major) {
+				continue
+			}
 			what := name + " = " + value
 			if s[2] == "" && (known || i%2 == 0) {
 				p.exec(t, fmt.Sprintf("ALTER ROLE %s SET %s = '%s'", role, name, value))

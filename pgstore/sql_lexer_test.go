@@ -13,6 +13,9 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
+// allowsNonstandardStrings reports whether a major version can turn off standard_conforming_strings.
+func allowsNonstandardStrings(major int) bool { return major < 19 }
+
 // TestEndsTransaction lets the server say which generated texts end a transaction.
 func TestEndsTransaction(t *testing.T) {
 	const function = "CREATE OR REPLACE PROCEDURE p() BEGIN ATOMIC "
@@ -29,11 +32,12 @@ func TestEndsTransaction(t *testing.T) {
 		"SELECT begin atomic FROM (SELECT 1 AS begin) AS b",
 	}
 	spaces := []string{"", "\n\t", "--';end\n", "--\r", "/*/*'*/;end--*/"}
-	eachVersion(t, func(t *testing.T, _ int, dsn string) {
+	eachVersion(t, func(t *testing.T, major int, dsn string) {
 		p, random, seen := newFixture(t, dsn), rand.New(rand.NewPCG(1, 2)), map[bool]int{}
 		pick := func(from []string) string { return from[random.IntN(len(from))] }
 		for i := range 1000 {
-			sql, escapes := pick(spaces)+pick(statements)+pick(spaces)+";"+pick(spaces)+pick(statements), i%2 == 0
+			sql := pick(spaces) + pick(statements) + pick(spaces) + ";" + pick(spaces) + pick(statements)
+			escapes := i%2 == 0 && allowsNonstandardStrings(major)
 			p.exec(t, fmt.Sprintf(
 				"BEGIN; SET LOCAL standard_conforming_strings = %v; SET LOCAL work_mem = 77; SAVEPOINT s", !escapes))
 			_, _ = p.adminConn.Exec(t.Context(), sql)

@@ -164,6 +164,9 @@ func (txGuard) TraceCopyFromEnd(context.Context, *pgx.Conn, pgx.TraceCopyFromEnd
 
 // setConfigExpr returns an expression that applies settings, except for those of useVerifyOnly. They last for
 // the transaction if local is "true", and otherwise for the session.
+//
+// Use it only as an output column. The planner can skip a call whose value doesn't reach the result: PostgreSQL 19
+// replaces "ARRAY[...] IS NULL" with false.
 func setConfigExpr(list []setting, local string) string {
 	var calls []string
 	for _, p := range list {
@@ -177,11 +180,7 @@ func setConfigExpr(list []setting, local string) string {
 			calls = append(calls, "pg_catalog.set_config('"+p.name+"', "+value+", "+local+")")
 		}
 	}
-	return textArrayExpr(calls) + " IS NULL"
-}
-
-func textArrayExpr(texts []string) string {
-	return "ARRAY[" + strings.Join(texts, ", ") + "]::pg_catalog.text[]"
+	return "ARRAY[" + strings.Join(calls, ", ") + "]::pg_catalog.text[]"
 }
 
 // quoteLiteral returns a string literal whose meaning doesn't depend on standard_conforming_strings.
