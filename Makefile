@@ -29,7 +29,7 @@ export PATH := $(PATH):$(PAWL_CACHE)/bin:/usr/sbin
 # A clone may belong to another user, and then Go can't read its version from git.
 export GOFLAGS += -buildvcs=false
 
-.PHONY: help test test-all test-rest setup check platforms packages snapshot release tidy demo examples hosts conformance race race-selection vulnerabilities remaining full simulation simulate generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
+.PHONY: help test test-all test-rest setup check platforms newest-go newest packages snapshot release tidy demo examples hosts conformance race race-selection vulnerabilities remaining full simulation simulate generated long routers libraries short torture torture-sql torture-mongodb bench pages site fuzz format clean $(PLATFORMS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -55,7 +55,7 @@ short: test
 test-all: test ## everything that must pass before a change lands; downloads databases and other tools
 	@$(MAKE) --no-print-directory test-rest
 
-test-rest: setup check platforms demo race race-selection remaining simulation generated routers libraries ## after make test, the rest of make test-all
+test-rest: setup check platforms newest-go demo race race-selection remaining simulation generated routers libraries ## after make test, the rest of make test-all
 
 setup: ## install any missing servers and tools that the tests need
 	test/setup
@@ -80,6 +80,19 @@ check: ## format, go.mod, vet, golangci-lint, the rules of internal/testkit/arch
 platforms: $(PLATFORMS) ## compile and vet the code and its tests for each supported platform
 $(PLATFORMS):
 	GOOS=$(@D) GOARCH=$(@F) go vet ./...
+
+FORMAT_PACKAGES = $(dir $(wildcard $(addsuffix /format_test.go,. ./* ./internal/* ./cmd/pawl ./cmd/pawl/internal/*)))
+
+newest-go: ## build with the newest release of Go, and check that it stores, hashes, and signs the same bytes
+	toolchain=$$(go list -m -f 'go{{.Version}}' go@latest) && export GOTOOLCHAIN=$$toolchain && go version && \
+		go build ./... && go test $(TEST_FLAGS) ./internal/canonical && \
+		PAWL_TIER=1 go test $(TEST_FLAGS) -run '^TestFormat' $(FORMAT_PACKAGES)
+
+newest: setup ## the stores and the client packages on the newest databases and languages that conda-forge has
+	test/setup newest
+	sdk/setup newest
+	PAWL_NEWEST=1 $(TEST) ./pgstore ./mongostore
+	PAWL_NEWEST=1 $(TEST) ./test/sdk
 
 packages: ## build the wheels and npm tarballs of the clients and the command in dist; for other platforms, add FOR=linux/arm64 or FOR=all
 	$(TRUST_CLONE) GOFLAGS=-buildvcs=auto go run ./sdk/pack -tag '$(TAG)' $(patsubst all,$(PLATFORMS) darwin/amd64,$(FOR))
@@ -151,10 +164,10 @@ full: ## the tests of all packages, without the race detector
 
 # An overlay seeds Go's runtime, so that a seed reproduces its history. See test/simulation/runtime_patches.go.
 OVERLAYS = $(PAWL_CACHE)/simulation
-SIMULATE = go test ./test/simulation -count=1 -vet=off -v -overlay
+SIMULATE = test/pinned-go test ./test/simulation -count=1 -vet=off -v -overlay
 
 simulation: ## the simulation with fixed seeds, and with the injected bugs that it must detect
-	go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
+	test/pinned-go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
 	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestSeed
 	$(MAKE) --no-print-directory -j 2 simulation-seeds simulation-bugs
 
@@ -163,11 +176,11 @@ simulation: ## the simulation with fixed seeds, and with the injected bugs that 
 simulation-seeds:
 	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestHistories -seeds 2000
 simulation-bugs:
-	go run ./test/simulation/overlay -bugs '$(OVERLAYS)/bugs'
+	test/pinned-go run ./test/simulation/overlay -bugs '$(OVERLAYS)/bugs'
 	$(SIMULATE) '$(OVERLAYS)/bugs/overlay.json' -run TestPlanted -planted -timeout 25m
 
 simulate: ## the simulation with fresh seeds for TIME (default 1m), and its coverage; SEED=N replays one history
-	go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
+	test/pinned-go run ./test/simulation/overlay '$(OVERLAYS)/seeded'
 	$(SIMULATE) '$(OVERLAYS)/seeded/overlay.json' -run TestHistories -timeout 0 \
 		-coverpkg ./internal/rules,./internal/core,./internal/desk,./internal/worker -coverprofile '$(OVERLAYS)/coverage' \
 		$(if $(SEED),-seed $(SEED) -seeds $(or $(SEEDS),1),-seed 0 -for $(or $(TIME),1m))
@@ -177,7 +190,7 @@ generated: ## generated requests to the HTTP API, from 120 random seeds
 	go test -count=3 -vet=off ./service -run FuzzGenerated
 
 # The sweep runs alone, because its many processes can make another test's database time out.
-long: setup ## the full versions of the checks that make test-all runs only as a sample
+long: setup newest ## the full versions of the checks that make test-all runs only as a sample
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000

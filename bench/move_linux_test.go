@@ -17,7 +17,7 @@ import (
 // BenchmarkMove moves a million approved actions, each with its request and grant, from SQLite to PostgreSQL.
 func BenchmarkMove(b *testing.B) {
 	const actions, memoryLimitMB = 1_000_000, 200
-	binary, dir := releasedtest.Build(b, ".."), b.TempDir()
+	binary, dir := releasedtest.BuildCurrent(b), b.TempDir()
 	pawl := func(args ...string) *os.ProcessState {
 		c := exec.CommandContext(b.Context(), binary, args...)
 		c.Dir = dir

@@ -25,7 +25,7 @@ func BenchmarkReleased(b *testing.B) {
 	source, err := filepath.Abs("testdata/rates/main.go")
 	must.Succeed(b, err)
 	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fourth), source, "released")
-	current := releasedtest.BuildProgram(b, releasedtest.Root(b), source, "current")
+	current := releasedtest.BuildWith(b, releasedtest.PinnedToolchain, releasedtest.Root(b), source, "current")
 	// steadyRate keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
 	steadyRate := func(program, url, workload string, actions int) rateFunc {
 		p := startRates(b, program, url, workload)

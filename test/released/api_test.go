@@ -11,13 +11,16 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
+// pinnedGo returns the environment variables for a go command in the source of a release.
+func pinnedGo() []string {
+	return append(releasedtest.ToolchainVariables(releasedtest.PinnedToolchain), "GOFLAGS=-buildvcs=false")
+}
+
 func TestGoAPIStaysCompatible(t *testing.T) {
 	apidiff := buildTool(t, "apidiff")
 	export := func(t *testing.T, source string) string {
 		file := filepath.Join(t.TempDir(), "api")
-		output(t, command(t, source, apidiff, "-m", "-w", file, "github.com/pawl-go/pawl"),
-			// Share the build cache with releasedtest.Build.
-			"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0", "GOWORK=off")
+		output(t, command(t, source, apidiff, "-m", "-w", file, "github.com/pawl-go/pawl"), pinnedGo()...)
 		return file
 	}
 	current := export(t, releasedtest.Root(t))
@@ -26,13 +29,13 @@ func TestGoAPIStaysCompatible(t *testing.T) {
 		// No program can import a package that has only tests.
 		onlyTests := command(t, source,
 			"go", "list", "-find", "-f", "{{if not .GoFiles}}{{.ImportPath}}{{end}}", "./...")
-		for path := range strings.FieldsSeq(output(t, onlyTests, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
+		for path := range strings.FieldsSeq(output(t, onlyTests, pinnedGo()...)) {
 			changes = strings.Replace(changes, "- package "+path+": removed\n", "", 1)
 		}
 		// Neither can it import a main package, such as an example.
 		programs := command(t, source,
 			"go", "list", "-find", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
-		for path := range strings.FieldsSeq(output(t, programs, "GOFLAGS=-buildvcs=false", "GOWORK=off")) {
+		for path := range strings.FieldsSeq(output(t, programs, pinnedGo()...)) {
 			dir := "." + strings.TrimPrefix(path, "github.com/pawl-go/pawl")
 			changes = regexp.MustCompile(`(?m)^- `+regexp.QuoteMeta(dir)+`\.\w.*\n`).ReplaceAllString(changes, "")
 		}
@@ -46,9 +49,9 @@ func TestGoAPIStaysCompatible(t *testing.T) {
 func TestDefaultsAndErrorCodesAreUnchanged(t *testing.T) {
 	root := releasedtest.Root(t)
 	values := func(t *testing.T, source string) apiSurface {
-		run := command(t, source, "go", "run", "-trimpath", root+"/test/released/testdata/values/main.go")
+		run := command(t, source, "go", "run", root+"/test/released/testdata/values/main.go")
 		f := apiSurface{}
-		f.add("the value ", decode[any](t, output(t, run, "CGO_ENABLED=0", "GOWORK=off")))
+		f.add("the value ", decode[any](t, output(t, run, pinnedGo()...)))
 		return f
 	}
 	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,12 +17,24 @@ import (
 // programs are the paths of the command pawl and of testdata/shop, built from one version.
 type programs struct{ pawl, shop string }
 
-// testStores fills each type of store with the older version, and then continues with the current version.
+// testStores fills each type of store with the older version, and then continues with the current version. The
+// newest Go compiles the current version, because stored data must not depend on the compiler either.
 func (v versions) testStores(t *testing.T) {
 	root := releasedtest.Root(t)
 	shop := filepath.Join(root, "test", "released", "testdata", "shop", "main.go")
+	payouts := filepath.Join(root, "test", "released", "testdata", "payouts", "main.go")
 	released := programs{pawl: v.released, shop: releasedtest.BuildProgram(t, v.source, shop, "shop")}
-	current := programs{pawl: v.current, shop: releasedtest.BuildProgram(t, root, filepath.Dir(shop), "shop")}
+	newestGo := releasedtest.NewestToolchain(t)
+	current := programs{
+		pawl: releasedtest.BuildWith(t, newestGo, root, "./cmd/pawl", "pawl"),
+		shop: releasedtest.BuildWith(t, newestGo, root, filepath.Dir(shop), "shop"),
+	}
+	if v.release.AtLeast(releasedtest.Fifth) {
+		t.Run("typed intents", func(t *testing.T) {
+			testTypedIntents(t, releasedtest.BuildProgram(t, v.source, payouts, "payouts"),
+				releasedtest.BuildWith(t, newestGo, root, payouts, "payouts"))
+		})
+	}
 	t.Run("mongodb", func(t *testing.T) {
 		t.Parallel()
 		v.shareStore(t, released, current, enginetest.MongoDB.NewURL(t))
@@ -34,6 +47,23 @@ func (v versions) testStores(t *testing.T) {
 		t.Parallel()
 		v.shareStore(t, released, current, "sqlite:pawl.db")
 	})
+}
+
+// testTypedIntents has each of two builds of testdata/payouts run an action that was approved in the other one.
+func testTypedIntents(t *testing.T, released, current string) {
+	dir := t.TempDir()
+	for id, builds := range map[string][2]string{"upgrade": {released, current}, "rollback": {current, released}} {
+		output(t, command(t, dir, builds[0], "approve", id))
+		result := output(t, command(t, dir, builds[1], "run", id))
+		if !strings.HasPrefix(result, "paid 250.00 ") {
+			t.Errorf("%s: the result is %q", id, result)
+		}
+		for _, build := range builds {
+			if replayed := output(t, command(t, dir, build, "run", id)); replayed != result {
+				t.Errorf("%s: a retry got %q, want %q", id, replayed, result)
+			}
+		}
+	}
 }
 
 // shareStore upgrades a store that only the older version has written. It then runs servers of both versions, and each

@@ -36,6 +36,9 @@ const timeout = 3 * time.Minute
 // needtest.Missing if MongoDB isn't installed.
 func BinDir(tb testing.TB) string {
 	tb.Helper()
+	if needtest.Newest() {
+		return findPackage(tb, "newest/mongodb")
+	}
 	return findPackage(tb, "mongodb-8.3")
 }
 

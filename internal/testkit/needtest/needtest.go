@@ -15,6 +15,9 @@ func RequireAll() bool { return os.Getenv("PAWL_REQUIRE_ALL") == "1" }
 // Long reports whether tests must run in full (PAWL_LONG=1), as in make long. Otherwise, some run only a sample.
 func Long() bool { return os.Getenv("PAWL_LONG") == "1" }
 
+// Newest reports whether tests use the unpinned databases and languages of make newest (PAWL_NEWEST=1).
+func Newest() bool { return os.Getenv("PAWL_NEWEST") == "1" }
+
 // A Topic is a group of tests that make test leaves out. Its summary lists the topics.
 type Topic string
 

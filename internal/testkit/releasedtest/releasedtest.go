@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -74,46 +73,6 @@ func Source(tb testing.TB, release Release) string {
 		tb.Fatal(err)
 	}
 	return dir
-}
-
-// Build builds the command pawl from the files in source, and returns its path. The file is deleted after the test.
-func Build(tb testing.TB, source string) string {
-	tb.Helper()
-	return BuildProgram(tb, source, "./cmd/pawl", "pawl")
-}
-
-// BuildCurrent builds the command pawl from the working tree, and returns its path. Unlike [Build], it reuses the
-// packages that go test has compiled, which saves minutes on a new machine.
-func BuildCurrent(tb testing.TB) string {
-	tb.Helper()
-	binary := programPath(tb, "pawl")
-	build := exec.CommandContext(tb.Context(), "go", "build", "-C", Root(tb),
-		"-buildvcs=false", "-ldflags=-s", "-o", binary, "./cmd/pawl")
-	if out, err := build.CombinedOutput(); err != nil {
-		tb.Fatalf("cannot build pawl: %v\n%s", err, out)
-	}
-	return binary
-}
-
-func programPath(tb testing.TB, name string) string {
-	if runtime.GOOS == "windows" {
-		name += ".exe"
-	}
-	return filepath.Join(tb.TempDir(), name)
-}
-
-// BuildProgram builds a main package or a Go file with the version of Pawl in source, and returns the program's path.
-func BuildProgram(tb testing.TB, source, program, name string) string {
-	tb.Helper()
-	binary := programPath(tb, name)
-	// -trimpath keeps the build cache effective, although the source is in a new directory each time.
-	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
-		"-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", binary, program)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
-	if out, err := build.CombinedOutput(); err != nil {
-		tb.Fatalf("cannot build %s in %s: %v\n%s", name, source, err, out)
-	}
-	return binary
 }
 
 // Root returns the root directory of the working tree.

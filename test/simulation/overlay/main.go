@@ -2,7 +2,7 @@
 // -overlay flag. The patches make the simulation deterministic, and can also plant bugs. Run it in the repository's
 // root:
 //
-//	go run ./test/simulation/overlay [-bugs] DIRECTORY
+//	test/pinned-go run ./test/simulation/overlay [-bugs] DIRECTORY
 package main
 
 import (
@@ -55,7 +55,7 @@ func (s sources) seedRuntime(dir string) error {
 	}
 	root, moduleCache, _ := strings.Cut(strings.TrimSpace(string(output)), "\n")
 	if strings.HasPrefix(root, moduleCache+string(filepath.Separator)) {
-		return fmt.Errorf("an overlay can't change the downloaded toolchain in %s; install that version of Go", root)
+		return fmt.Errorf("an overlay can't change the downloaded toolchain in %s; use test/pinned-go", root)
 	}
 	for _, patch := range simulation.RuntimePatches() {
 		if err := s.replace(filepath.Join(root, "src", patch.File), patch.Old, patch.New); err != nil {

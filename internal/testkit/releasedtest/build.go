@@ -1,0 +1,71 @@
+package releasedtest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// PinnedToolchain builds the releases, which don't compile with Go 1.27, and the simulation's seeded runtime. The go
+// command downloads it if necessary. test/pinned-go reads this line.
+const PinnedToolchain = "go1.26.8"
+
+// NewestToolchain returns the newest release of Go that the module proxy has, such as "go1.27.0".
+func NewestToolchain(tb testing.TB) string {
+	tb.Helper()
+	out, err := exec.CommandContext(tb.Context(), "go", "list", "-m", "-f", "go{{.Version}}", "go@latest").Output()
+	if err != nil {
+		needtest.Missing(tb, "go list -m go@latest can't reach the module proxy: %v", err)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// Build builds the command pawl from the files in source, and returns its path. The file is deleted after the test.
+func Build(tb testing.TB, source string) string {
+	tb.Helper()
+	return BuildProgram(tb, source, "./cmd/pawl", "pawl")
+}
+
+// BuildCurrent is like [Build] for the working tree.
+func BuildCurrent(tb testing.TB) string {
+	tb.Helper()
+	return Build(tb, Root(tb))
+}
+
+// BuildProgram builds a main package or a Go file with the version of Pawl in source, and returns the program's path.
+// It compiles the working tree with the test's own toolchain, and any other source with [PinnedToolchain].
+func BuildProgram(tb testing.TB, source, program, name string) string {
+	tb.Helper()
+	toolchain := PinnedToolchain
+	if source == Root(tb) {
+		toolchain = "local" // go test puts its own go command first in PATH
+	}
+	return BuildWith(tb, toolchain, source, program, name)
+}
+
+// BuildWith is like [BuildProgram] with the given value of GOTOOLCHAIN.
+func BuildWith(tb testing.TB, toolchain, source, program, name string) string {
+	tb.Helper()
+	if runtime.GOOS == "windows" {
+		name += ".exe"
+	}
+	binary := filepath.Join(tb.TempDir(), name)
+	// A compiler flag that go test doesn't use, such as -trimpath, would compile every dependency again.
+	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
+		"-buildvcs=false", "-ldflags=-s", "-o", binary, program)
+	build.Env = append(os.Environ(), ToolchainVariables(toolchain)...)
+	if out, err := build.CombinedOutput(); err != nil {
+		tb.Fatalf("cannot build %s in %s: %v\n%s", name, source, err, out)
+	}
+	return binary
+}
+
+// ToolchainVariables returns the environment variables that make the go command use a toolchain, outside any workspace.
+func ToolchainVariables(toolchain string) []string {
+	return []string{"GOTOOLCHAIN=" + toolchain, "GOWORK=off"}
+}
