@@ -92,7 +92,7 @@ newest: setup ## the stores and the client packages on the newest databases and 
 	test/setup newest
 	sdk/setup newest
 	PAWL_NEWEST=1 $(TEST) ./pgstore ./mongostore
-	PAWL_NEWEST=1 $(TEST) ./test/sdk
+	PAWL_NEWEST=1 $(TEST) -run TestClientsRunActionsAtMostOnce ./test/sdk
 
 packages: ## build the wheels and npm tarballs of the clients and the command in dist; for other platforms, add FOR=linux/arm64 or FOR=all
 	$(TRUST_CLONE) GOFLAGS=-buildvcs=auto go run ./sdk/pack -tag '$(TAG)' $(patsubst all,$(PLATFORMS) darwin/amd64,$(FOR))

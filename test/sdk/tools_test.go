@@ -31,7 +31,7 @@ func requireTools(t *testing.T) tools {
 		}
 	}
 	runtimes := cache
-	if os.Getenv("PAWL_NEWEST") != "" {
+	if needtest.Newest() {
 		runtimes = filepath.Join(cache, "newest")
 		if _, err := os.Stat(filepath.Join(runtimes, "installed")); err != nil {
 			needtest.Missing(t, "the newest Python and Node.js aren't installed; run sdk/setup newest")
