@@ -172,9 +172,13 @@ func TestFormatOfEmbeddedJSONNumber(t *testing.T) {
 		wantStored(t, embedded{Number: "250"}, `{"Number":"250"}`, `{"Number":250}`)
 		return
 	}
-	_, err := rules.Encode(holder[embedded]{V: embedded{Number: "250"}})
-	if !errors.Is(err, pawl.ErrInvalid) || !strings.Contains(err.Error(), "name the field Number") {
-		t.Errorf("got %v, want an error with the remedy", err)
+	type Amount = json.Number
+	type aliased struct{ Amount }
+	for field, value := range map[string]any{"Number": embedded{Number: "250"}, "Amount": aliased{Amount: "250"}} {
+		_, err := rules.Encode(holder[any]{V: value})
+		if !errors.Is(err, pawl.ErrInvalid) || !strings.Contains(err.Error(), "name the field "+field) {
+			t.Errorf("%T: got %v, want an error with the remedy", value, err)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 
 	jsonv2 "github.com/go-json-experiment/json"
@@ -46,9 +47,11 @@ func rejectEmbeddedNumber(_ *jsontext.Encoder, pointer jsonv2.MarshalerTo) error
 	if t.Kind() != reflect.Struct || !number.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) {
 		return errors.ErrUnsupported
 	}
-	if f, _ := t.FieldByName("Number"); f.Anonymous && (f.Type == number || f.Type == reflect.PointerTo(number)) {
-		return errors.New("the encoding of an embedded json.Number depends on the version of Go; " +
-			"name the field Number, which keeps its stored form")
+	for _, f := range reflect.VisibleFields(t) {
+		if f.Anonymous && (f.Type == number || f.Type == reflect.PointerTo(number)) {
+			return fmt.Errorf("the encoding of an embedded json.Number depends on the version of Go; "+
+				"name the field %s, which keeps its stored form", f.Name)
+		}
 	}
 	return errors.ErrUnsupported
 }
