@@ -235,8 +235,8 @@ func explainConnectError(err error, to *pgx.ConnConfig) error {
 	})
 	switch {
 	case errors.Is(err, errReadOnly) && !several:
-		return misconfigured("%v; if it was moved, connect to the new one; otherwise, turn that setting off",
-			errReadOnly)
+		return misconfigured("%v; if it was moved, connect to the new one; "+
+			"otherwise, turn that setting off, and restart PgBouncer if you use it", errReadOnly)
 	case errors.Is(err, errStandby) && !several:
 		return misconfigured("the connection string leads to a standby; connect to the primary, or list all servers")
 	case errors.As(err, &server) && isPoolerLoginError(server):
