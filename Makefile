@@ -140,17 +140,17 @@ else
 	$(TEST) -p 3 -race $(RACE)
 endif
 
-race-selection: ## some tests of the stores' queues, approvals, test/gate, the simulation, and the MCP proxy, with the race detector
+race-selection: ## some tests of the stores' queues, approvals, internal/core, the simulation, and the MCP proxy, with the race detector
 ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
 	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
-	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./test/gate ./test/simulation
+	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./internal/core ./test/simulation
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
 endif
 
 # Many tests wait for leases and servers, so four packages at a time keep two cores busy. The slowest come first.
-SLOWEST := ./test/released ./cmd/pawl ./mongostore ./test/console ./pgstore ./approvals ./test/packages ./examples/agents \
+SLOWEST := ./test/released ./cmd/pawl ./mongostore ./console ./pgstore ./approvals ./test/packages ./examples/agents \
 	./test/torture ./test/stores ./test/mcp ./test/sdk ./test/sweep ./test/history ./test/install
 
 remaining: ## the tests that make test didn't run, in the packages that make race leaves out
@@ -194,7 +194,7 @@ long: setup newest ## the full versions of the checks that make test-all runs on
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
-	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./test/console ./mongostore ./pgstore ./test/sdk ./test/wine
+	PAWL_LONG=1 $(TEST) -timeout 30m ./test/released ./console ./mongostore ./pgstore ./test/sdk ./test/wine
 	PAWL_LONG=1 $(TEST) -timeout 60m ./test/history ./cmd/pawl/internal/providerfile
 	PAWL_LONG=1 $(TEST) -timeout 60m ./test/sweep
 

@@ -112,7 +112,7 @@ func (m machine) clickInChromium(r *docRunner, button string) {
 	chromium, _ := exec.LookPath("chromium")
 	browser := &terminal{T: r.T, dir: r.TempDir(), env: os.Environ()}
 	browser.env = append(browser.env, "PATH="+m.path+":"+os.Getenv("PATH"), "ROOT="+m.root)
-	browser.run(`cp "$ROOT"/test/console/browser/package{,-lock}.json "$ROOT"/test/packages/testdata/click.mjs .`)
+	browser.run(`cp "$ROOT"/test/browser/package{,-lock}.json "$ROOT"/test/packages/testdata/click.mjs .`)
 	browser.run("npm ci --prefer-offline --no-audit --no-fund --ignore-scripts")
 	browser.run("node click.mjs '" + strings.Join([]string{chromium, r.signInURL, r.requestURL, button}, "' '") + "'")
 	r.click = postForm

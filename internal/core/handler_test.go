@@ -1,4 +1,4 @@
-package gate_test
+package core_test
 
 import (
 	"context"

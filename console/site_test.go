@@ -1,4 +1,3 @@
-// Package console_test tests the console as its users meet it: over HTTP, and in a browser.
 package console_test
 
 import (
@@ -26,6 +25,8 @@ import (
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/storetest"
 )
+
+// This fixture serves the console as its users meet it: over HTTP, and in a browser.
 
 const prefix = "/ops/pawl/"
 

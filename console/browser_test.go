@@ -14,7 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// This test runs the scripts in the browser directory in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
+// This test runs the scripts in test/browser in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
 // screenshot of each page there.
 func TestConsoleWorksInChromium(t *testing.T) {
 	needtest.SecondTier(t, needtest.Browser)
@@ -24,7 +24,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 	needtest.Programs(t, "chromium", "node", "npm")
 	browser := chromium()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("browser")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../test/browser")); err != nil {
 		t.Fatal(err)
 	}
 	sites := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -52,7 +52,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 		c := exec.CommandContext(t.Context(), name, args...)
 		c.Dir = dir
 		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser,
-			"REPOSITORY="+must.Value(filepath.Abs("../..")))
+			"REPOSITORY="+must.Value(filepath.Abs("..")))
 		c.Env = append(c.Env, "NGINX="+nginx)
 		must.Value(c.StdinPipe()) // a script ends when this process does
 		return c.CombinedOutput()

@@ -1,5 +1,4 @@
-// These tests run several gates, a store, and a provider together, with faults between them.
-package gate_test
+package core_test
 
 import (
 	"context"
@@ -19,6 +18,8 @@ import (
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
+
+// This fixture runs several gates, a store, and a provider together, with faults between them.
 
 // credit is the intent of these tests.
 type credit struct {
