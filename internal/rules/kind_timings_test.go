@@ -46,3 +46,16 @@ func TestKindTimingsErrorGivesNearestValidValues(t *testing.T) {
 		}
 	}
 }
+
+// Allocations count the work: a search inside the search needs hundreds of times as many.
+func TestKindTimingsErrorRunsNoNestedSearch(t *testing.T) {
+	store := timings.Timings{}.Filled()
+	kind := timings.Kind{Provider: timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Minute, ClockDifference: time.Minute,
+	}}
+	oneSearch := testing.AllocsPerRun(1, func() { _ = store.For(kind).Validate() })
+	total := testing.AllocsPerRun(1, func() { _ = CheckKindTimings(store, kind, SettingNamesFor(audience.Go)) })
+	if total > 3*oneSearch {
+		t.Errorf("the error takes %v allocations, and one search takes %v", total, oneSearch)
+	}
+}
