@@ -100,7 +100,7 @@ func mutants() []mutant {
 // TestDeskMutantsAreCaught is a mutation test. It builds this package's tests once with all patches, and then enables
 // one bug at a time. Each bug's test must fail with the bug, and pass without it [Q3, Q7, Q11, Q12, Q13].
 func TestDeskMutantsAreCaught(t *testing.T) {
-	needtest.SecondTier(t, needtest.PlantedBugs)
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	needtest.Programs(t, "go")
 	t.Parallel()
 	dir := t.TempDir()
@@ -120,6 +120,11 @@ func TestDeskMutantsAreCaught(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Only make long runs the mutants, so this test reports a patch that a change has outdated.
+func TestMutantPatchesApply(t *testing.T) {
+	overlay(t, t.TempDir()) // fails unless each patch matches exactly once
 }
 
 // overlay writes the patched sources to dir, and returns the path of a file for the go command's -overlay flag.

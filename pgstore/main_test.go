@@ -9,6 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	needtest.SampleHistories() // each of the four versions gets other ones
+	needtest.SampleHistories() // each version gets other ones
 	os.Exit(pgtest.Main(m))
 }

@@ -162,7 +162,7 @@ var mutants = []mutant{
 // TestSuiteCatchesWrongStores builds all wrong stores into one program, and runs on each the check that must
 // fail.
 func TestSuiteCatchesWrongStores(t *testing.T) {
-	needtest.SecondTier(t, needtest.PlantedBugs)
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	needtest.Programs(t, "go")
 	dir := t.TempDir()
 	program := filepath.Join(dir, "wrong.test")
@@ -195,6 +195,11 @@ import "github.com/pawl-go/pawl/internal/rules"
 
 var LastSubmissionRule = rules.LastSubmissionRule
 `
+
+// Only make long runs the mutants, so this test reports a patch that a change has outdated.
+func TestMutantPatchesApply(t *testing.T) {
+	overlay(t, t.TempDir()) // fails unless each patch matches exactly once
+}
 
 // overlay writes the wrong stores to dir, each with its copy of memstore's test, and returns the name of a
 // file that makes the go command see them below this package.

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 const (
@@ -40,6 +41,7 @@ func commandAgent(args ...string) agent {
 }
 
 func TestAgentsRunApprovedCallsOnce(t *testing.T) {
+	needtest.LongOnly(t, needtest.Languages)
 	t.Parallel()
 	python := func(name string) agent {
 		return commandAgent(requireEnv(t, name)+"/bin/python", absPath(t, "python", name+"_main.py"), "ticket-42")

@@ -31,7 +31,7 @@ func runCommand(t *testing.T, program string, args ...string) string {
 
 // This test builds the image, and runs the Compose file's servers and proxy. It stops one server partway through.
 func TestContainersRunAnActionOnce(t *testing.T) {
-	needtest.SecondTier(t, needtest.Deployment)
+	needtest.LongOnly(t, needtest.Deployment)
 	needtest.Programs(t, "buildah", "caddy", "unshare", "ip", "openssl")
 	if os.Geteuid() != 0 {
 		needtest.Missing(t, "only root can run containers without Docker")

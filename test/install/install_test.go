@@ -23,7 +23,7 @@ import (
 func TestREADMEStepsWork(t *testing.T) {
 	user := newUser(t)
 	blocks := user.shellBlocks("README.md", "## Try it")
-	// This test is part of make test-all, so it can't run the tests again. CI runs that command as it is written.
+	// This test is part of make long, so it can't run the tests again. CI runs that command as it is written.
 	demo, makeTest, _ := strings.Cut(blocks[0], "\n")
 	if !strings.HasPrefix(makeTest, "make test ") || !strings.Contains(user.read(".ci/run"), " make test ") {
 		t.Errorf("the README's second command is %q, which .ci/run doesn't run", makeTest)
@@ -169,7 +169,7 @@ func publish(t *testing.T) terminal {
 // network settings. Nothing redirects Pawl's module path, so a command fails if it needs a published version of Pawl.
 func newUser(t *testing.T) terminal {
 	t.Helper()
-	needtest.SecondTier(t, needtest.Deployment)
+	needtest.LongOnly(t, needtest.Deployment)
 	needtest.Programs(t, "sh")
 	clone := publish(t)
 	// Unlike a build, go mod tidy also needs the modules of other platforms and of the dependencies' tests.

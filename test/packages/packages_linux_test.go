@@ -22,7 +22,7 @@ type machine struct {
 }
 
 func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
-	needtest.SecondTier(t, needtest.Languages)
+	needtest.LongOnly(t, needtest.Languages)
 	m := newMachine(t)
 	// The first two subtests wait for a lease to expire, and the others use that time. With t.Parallel, two cores would
 	// run only two subtests.

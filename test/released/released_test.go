@@ -36,12 +36,28 @@ type versions struct {
 	released, current, source string
 }
 
-// This test builds each version once, for all subtests that run it.
-func TestBinariesStayCompatible(t *testing.T) {
+// needBinaries skips a test that runs released programs if it can't run here. Such tests mostly wait, so they are
+// parallel.
+func needBinaries(t *testing.T) {
+	t.Helper()
 	needtest.SecondTier(t, needtest.OlderVersions)
 	if runtime.GOOS == "windows" {
 		t.Skip("this test needs a shell and signals")
 	}
+	t.Parallel()
+}
+
+// make compile runs this test alone, so that no compiler competes with a database for the CPU.
+func TestEachReleaseCompiles(t *testing.T) {
+	for _, release := range releasedtest.Releases() {
+		compile := command(t, releasedtest.Source(t, release), "go", "list", "-export", "./cmd/pawl")
+		output(t, compile, pinnedGo()...)
+	}
+}
+
+// This test builds each version once, for all subtests that run it.
+func TestBinariesStayCompatible(t *testing.T) {
+	needBinaries(t)
 	current := releasedtest.Build(t, releasedtest.Root(t))
 	var background sync.WaitGroup // on MongoDB, this test mostly waits until the first quota rule takes effect
 	defer background.Wait()
@@ -55,10 +71,10 @@ func TestBinariesStayCompatible(t *testing.T) {
 			t.Run("responses of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Responses) })
 			t.Run("output of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Output) })
 		} else {
-			waiting.Go(func() { t.Run("raised leeway", v.mixedVersionTest(v.testRaisedLeeway)) })
-			t.Run("counts", v.mixedVersionTest(v.testQuotaTables))
-			t.Run("observed caller", v.mixedVersionTest(v.testObservedCaller))
-			t.Run("admin log", v.mixedVersionTest(func(t *testing.T) { onEachStore(t, release, v.testAdminLog) }))
+			waiting.Go(func() { t.Run("raised leeway", v.testRaisedLeeway) })
+			t.Run("counts", v.testQuotaTables)
+			t.Run("observed caller", v.testObservedCaller)
+			t.Run("admin log", func(t *testing.T) { onEachStore(t, release, v.testAdminLog) })
 		}
 		t.Run("flags", func(t *testing.T) { compare(t, v.released, v.current, flags) })
 		t.Run("output", func(t *testing.T) { compare(t, v.released, v.current, commandOutput) })
@@ -66,7 +82,7 @@ func TestBinariesStayCompatible(t *testing.T) {
 		t.Run("configuration keys", func(t *testing.T) { compare(t, v.released, v.current, configurationKeys) })
 		t.Run("configuration values", v.testConfigurationValues)
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
-		t.Run("side by side", v.mixedVersionTest(v.testRollingUpgrade))
+		t.Run("side by side", v.testRollingUpgrade)
 		t.Run("move", v.testMove)
 		t.Run("duplicates", v.testDuplicatesOnSQLite)
 		if release == releasedtest.First {
@@ -75,27 +91,20 @@ func TestBinariesStayCompatible(t *testing.T) {
 		t.Run("output of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalOutput) })
 		t.Run("responses of approvals", func(t *testing.T) { compare(t, v.released, v.current, approvalResponses) })
 		t.Run("provider files", v.testProviderFiles)
-		t.Run("stores", v.testStores)
-		t.Run("proxies", v.mixedVersionTest(v.testProxies))
+		t.Run("proxies", v.testProxies)
 		if release == releasedtest.Second {
-			t.Run("retentions", v.mixedVersionTest(v.testRetentions))
-			t.Run("asking again", v.mixedVersionTest(v.testRerunAfterError))
+			t.Run("retentions", v.testRetentions)
+			t.Run("asking again", v.testRerunAfterError)
 		}
 	})
 }
 
-// mixedVersionTest marks a test that runs two versions together. For an older release, only make long runs it.
-func (v versions) mixedVersionTest(test func(*testing.T)) func(*testing.T) {
-	return func(t *testing.T) {
-		releasedtest.SkipOlderUnlessLong(t, v.release)
-		test(t)
-	}
-}
-
-// eachRelease runs a subtest for each release. source is a directory with that release's files.
+// eachRelease runs a subtest for the newest release, and in make long for each release. source is a directory with that
+// release's files.
 func eachRelease(t *testing.T, test func(t *testing.T, release releasedtest.Release, source string)) {
 	for _, release := range releasedtest.Releases() {
 		t.Run(release.String(), func(t *testing.T) {
+			releasedtest.SkipOlderUnlessLong(t, release)
 			test(t, release, releasedtest.Source(t, release))
 		})
 	}

@@ -49,18 +49,15 @@ func (v versions) testScripts(t *testing.T) {
 	})
 	if v.release == releasedtest.First {
 		t.Run("released command on a current server", func(t *testing.T) {
-			releasedtest.SkipOlderUnlessLong(t, v.release)
 			s := serve(t, v.current, deploy(t, v.current, "sqlite:pawl.db", plainConfig))
 			v.runScripts(t, v.released, `^(run|task)\.`, s)
 		})
 		return
 	}
 	t.Run("released command on a current server", func(t *testing.T) {
-		releasedtest.SkipOlderUnlessLong(t, v.release)
 		v.runOnServers(t, v.released, v.current)
 	})
 	t.Run("current command on a released server", func(t *testing.T) {
-		releasedtest.SkipOlderUnlessLong(t, v.release)
 		v.runOnServers(t, v.current, v.released)
 	})
 }

@@ -17,36 +17,35 @@ import (
 // programs are the paths of the command pawl and of testdata/shop, built from one version.
 type programs struct{ pawl, shop string }
 
-// testStores fills each type of store with the older version, and then continues with the current version. The
-// newest Go compiles the current version, because stored data must not depend on the compiler either.
-func (v versions) testStores(t *testing.T) {
-	root := releasedtest.Root(t)
+// Each release fills each type of store, and the current version continues with it. The newest Go compiles the current
+// version, because stored data must not depend on the compiler either. stores_test.go has the stores of version 0.1.
+func TestStoresOfEachReleaseStillWork(t *testing.T) {
+	needBinaries(t)
+	root, newestGo := releasedtest.Root(t), releasedtest.NewestToolchain(t)
 	shop := filepath.Join(root, "test", "released", "testdata", "shop", "main.go")
 	payouts := filepath.Join(root, "test", "released", "testdata", "payouts", "main.go")
-	released := programs{pawl: v.released, shop: releasedtest.BuildProgram(t, v.source, shop, "shop")}
-	newestGo := releasedtest.NewestToolchain(t)
 	current := programs{
 		pawl: releasedtest.BuildWith(t, newestGo, root, "./cmd/pawl", "pawl"),
 		shop: releasedtest.BuildWith(t, newestGo, root, filepath.Dir(shop), "shop"),
 	}
-	if v.release.AtLeast(releasedtest.Fifth) {
-		t.Run("typed intents", func(t *testing.T) {
-			testTypedIntents(t, releasedtest.BuildProgram(t, v.source, payouts, "payouts"),
-				releasedtest.BuildWith(t, newestGo, root, payouts, "payouts"))
+	for _, release := range releasedtest.Releases()[1:] {
+		t.Run(release.String(), func(t *testing.T) {
+			source := releasedtest.Source(t, release)
+			released := programs{
+				pawl: releasedtest.Build(t, source),
+				shop: releasedtest.BuildProgram(t, source, shop, "shop"),
+			}
+			if release.AtLeast(releasedtest.Fifth) {
+				t.Run("typed intents", func(t *testing.T) {
+					testTypedIntents(t, releasedtest.BuildProgram(t, source, payouts, "payouts"),
+						releasedtest.BuildWith(t, newestGo, root, payouts, "payouts"))
+				})
+			}
+			enginetest.RunParallel(t, enginetest.Durable(), func(t *testing.T, url string) {
+				shareStore(t, release, released, current, url)
+			})
 		})
 	}
-	t.Run("mongodb", func(t *testing.T) {
-		t.Parallel()
-		v.shareStore(t, released, current, enginetest.MongoDB.NewURL(t))
-	})
-	t.Run("postgres", func(t *testing.T) {
-		t.Parallel()
-		v.shareStore(t, released, current, enginetest.Postgres.NewURL(t))
-	})
-	t.Run("sqlite", func(t *testing.T) {
-		t.Parallel()
-		v.shareStore(t, released, current, "sqlite:pawl.db")
-	})
 }
 
 // testTypedIntents has each of two builds of testdata/payouts run an action that was approved in the other one.
@@ -68,7 +67,7 @@ func testTypedIntents(t *testing.T, released, current string) {
 
 // shareStore upgrades a store that only the older version has written. It then runs servers of both versions, and each
 // finishes the other's work.
-func (v versions) shareStore(t *testing.T, released, current programs, store string) {
+func shareStore(t *testing.T, release releasedtest.Release, released, current programs, store string) {
 	dir := deploy(t, released.pawl, store, approvalsConfig)
 	older := installation{programs: released, store: store, dir: dir, server: serve(t, released.pawl, dir)}
 	seeded := older.seedWork(t, "old-")
@@ -80,16 +79,17 @@ func (v versions) shareStore(t *testing.T, released, current programs, store str
 	checkCompatible(t, before, snapshotStore(t, newer.server))
 	newer.finish(t, seeded)
 
-	t.Run("both versions", v.mixedVersionTest(func(t *testing.T) {
+	t.Run("both versions", func(t *testing.T) {
+		releasedtest.SkipOlderUnlessLong(t, release)
 		older.finish(t, newer.seedWork(t, "new-"))
 		checkCompatible(t, snapshotStore(t, older.server), snapshotStore(t, newer.server))
 		checkInvalidatedApproval(t, older.server, newer.server)
-		if v.release == releasedtest.Second { // these tests are about features that it lacks
+		if release == releasedtest.Second { // these tests are about features that it lacks
 			checkDuplicateWarning(t, older, newer)
 			checkLargeCalls(t, older, newer)
 			checkMiddlewareReplay(t, older, newer)
 		}
-	}))
+	})
 }
 
 // installation is one version on a store.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -161,6 +162,7 @@ func (r *harness) checkMutantFails(t *testing.T, m mutant, p patch, row scenario
 	if n := strings.Count(text, p.original); n != 1 {
 		t.Fatalf("%s has %q %d times; change the patch", p.file, p.original, n)
 	}
+	needtest.LongOnly(t, needtest.PlantedBugs) // every run checks that the patch applies
 	must.Succeed(t, os.WriteFile(file, []byte(strings.Replace(text, p.original, p.mutated, 1)), 0o600))
 	languages := r.languages(t, project)
 	l := languages[slices.IndexFunc(languages, func(l language) bool { return l.name == p.language })]

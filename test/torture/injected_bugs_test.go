@@ -17,6 +17,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -126,6 +127,7 @@ func (r *run) runBugCase(kind string, p bugCase, inject func()) error {
 }
 
 func TestInjectedBugsAreFound(t *testing.T) {
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	t.Parallel()
 	r := startBuggy(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), InjectBugs: true})
 	for kind, p := range injectedBugs() {
@@ -135,6 +137,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 }
 
 func TestUnenforcedQuotaIsFound(t *testing.T) {
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	t.Parallel()
 	r := startBuggy(t, job{Store: "sqlite:" + filepath.Join(t.TempDir(), "pawl.db"), InjectBugs: true})
 	await(t, "the verdict finds too many free approvals", func() error {
@@ -149,6 +152,7 @@ func TestUnenforcedQuotaIsFound(t *testing.T) {
 }
 
 func TestAsynchronousReplicationIsFound(t *testing.T) {
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	t.Parallel()
 	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby := primary.Standby(t)
@@ -168,6 +172,7 @@ func TestAsynchronousReplicationIsFound(t *testing.T) {
 }
 
 func TestMissingSyncsAreFound(t *testing.T) {
+	needtest.LongOnly(t, needtest.PlantedBugs)
 	t.Parallel()
 	needLoopDevices(t)
 	sandbox(t, nil, func(dir string) {

@@ -51,13 +51,8 @@ func ToolsDir(tb testing.TB) string {
 func findPackage(tb testing.TB, name string) string {
 	tb.Helper()
 	needtest.SecondTier(tb, needtest.MongoDB)
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
-	top, _ := os.Getwd()
-	for !exists(top+"/test/setup") && top != filepath.Dir(top) {
-		top = filepath.Dir(top)
-	}
-	dir := cmp.Or(os.Getenv("PAWL_CACHE"), top+"/.cache") + "/" + name
-	if !exists(dir + "/installed") {
+	dir := filepath.Join(needtest.CacheDir(), name)
+	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
 		needtest.Missing(tb, "%s isn't installed; run make setup", name)
 	}
 	return dir + "/bin"

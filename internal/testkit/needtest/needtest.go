@@ -3,9 +3,11 @@
 package needtest
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 )
 
@@ -35,7 +37,7 @@ const (
 
 // The messages of skipped tests start with these prefixes, which test/tiers looks for.
 const (
-	SecondTierPrefix = "left to make test-all: "
+	SecondTierPrefix = "left out of make test: "
 	MissingPrefix    = "skipped because "
 )
 
@@ -55,6 +57,15 @@ func SecondTier(tb testing.TB, topic Topic) {
 	tb.Helper()
 	if FirstTier() {
 		tb.Skip(SecondTierPrefix + string(topic))
+	}
+}
+
+// LongOnly skips the test, except in make long. CONTRIBUTING.md lists the kinds of tests that may call it.
+func LongOnly(tb testing.TB, topic Topic) {
+	tb.Helper()
+	SecondTier(tb, topic)
+	if !Long() {
+		tb.Skip("left to make long: " + string(topic))
 	}
 }
 
@@ -88,4 +99,15 @@ func SampleHistories() {
 	if err != nil {
 		panic(err)
 	}
+}
+
+// CacheDir returns the directory that test/setup installs into: PAWL_CACHE, or .cache in the repository's root.
+func CacheDir() string {
+	root, _ := os.Getwd()
+	for ; root != filepath.Dir(root); root = filepath.Dir(root) {
+		if _, err := os.Stat(filepath.Join(root, "test", "setup")); err == nil {
+			break
+		}
+	}
+	return cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(root, ".cache"))
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // Server is one PostgreSQL server, a primary or a standby. Its connection strings stay valid when it
@@ -61,7 +63,8 @@ func (s *Server) initialize(config map[string]string) error {
 		return err
 	}
 	// Another build can have other collations, and another user can't read the files.
-	cached := filepath.Join(cacheDir(), fmt.Sprintf("initdb-%d-%d-%d", s.major, build.ModTime().Unix(), os.Geteuid()))
+	cached := filepath.Join(needtest.CacheDir(),
+		fmt.Sprintf("initdb-%d-%d-%d", s.major, build.ModTime().Unix(), os.Geteuid()))
 	if copyTree(cached, s.dataPath()) != nil {
 		_ = os.RemoveAll(s.dataPath())
 		initdb := exec.Command(s.programPath("initdb"), "--pgdata", s.dataPath(),
@@ -72,7 +75,7 @@ func (s *Server) initialize(config map[string]string) error {
 			return fmt.Errorf("initdb of PostgreSQL %d: %w: %s", s.major, err, out)
 		}
 		// Errors are ignored, because a missing cache only costs time.
-		if staging, err := os.MkdirTemp(cacheDir(), ".data-"); err == nil {
+		if staging, err := os.MkdirTemp(needtest.CacheDir(), ".data-"); err == nil {
 			_ = copyTree(s.dataPath(), filepath.Join(staging, "data"))
 			_ = os.Rename(filepath.Join(staging, "data"), cached)
 			_ = os.RemoveAll(staging)

@@ -7,6 +7,9 @@ package releasedtest
 import (
 	"archive/zip"
 	"bytes"
+	"crypto/rand"
+	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,12 +47,12 @@ func (r Release) AtLeast(first Release) bool {
 	return slices.Index(Releases(), r) >= slices.Index(Releases(), first)
 }
 
-// SkipOlderUnlessLong skips a slow mixed-version test, unless the release is the newest one or PAWL_LONG is 1.
+// SkipOlderUnlessLong skips a test of a release's programs, unless the release is the newest one or PAWL_LONG is 1.
 func SkipOlderUnlessLong(tb testing.TB, release Release) {
 	tb.Helper()
 	all := Releases()
-	if release != all[len(all)-1] && !needtest.Long() {
-		tb.Skip("make long runs the mixed-version tests of older releases; set PAWL_LONG=1")
+	if release != all[len(all)-1] {
+		needtest.LongOnly(tb, needtest.OlderVersions)
 	}
 }
 
@@ -58,18 +61,27 @@ func (r Release) String() string {
 	return string(r[:7])
 }
 
-// Source extracts a release's files into a temporary directory, and returns its path. The first tier skips the test.
+// Source returns a directory with a release's files, which the caller must not change. All tests share it, because Go
+// compiles a package again in each new directory. The first tier skips the test.
 func Source(tb testing.TB, release Release) string {
 	tb.Helper()
 	needtest.SecondTier(tb, needtest.OlderVersions)
+	dir := filepath.Join(needtest.CacheDir(), "releases", release.String())
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
 	data := Git(tb, "archive", "--format=zip", "-0", string(release), "--", ".",
 		":!internal/canonical/testdata") // Windows reserves the name of a file in this directory
 	files, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	dir := tb.TempDir()
-	if err := os.CopyFS(dir, files); err != nil {
+	staging := dir + "." + rand.Text()
+	defer os.RemoveAll(staging)
+	if err := os.CopyFS(staging, files); err != nil {
+		tb.Fatal(err)
+	}
+	if err := os.Rename(staging, dir); err != nil && !errors.Is(err, fs.ErrExist) { // another test can be faster
 		tb.Fatal(err)
 	}
 	return dir
