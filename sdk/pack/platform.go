@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"go/build"
 	"os"
 	"slices"
 )
@@ -20,13 +21,16 @@ func platforms() []platform {
 	linux := func(arch string) []string {
 		return []string{"manylinux2014_" + arch, "manylinux_2_17_" + arch, "musllinux_1_1_" + arch}
 	}
-	// Go 1.26 needs macOS 12.
+	macOS := "macosx_12_0_" // the oldest version that Go supports
+	if slices.Contains(build.Default.ReleaseTags, "go1.27") {
+		macOS = "macosx_13_0_"
+	}
 	return []platform{
 		{os: "linux", arch: "amd64", npmOS: "linux", npmArch: "x64", wheelTags: linux("x86_64")},
 		{os: "linux", arch: "arm64", npmOS: "linux", npmArch: "arm64", wheelTags: linux("aarch64")},
 		{os: "linux", arch: "386", npmOS: "linux", npmArch: "ia32", wheelTags: linux("i686")},
-		{os: "darwin", arch: "arm64", npmOS: "darwin", npmArch: "arm64", wheelTags: []string{"macosx_12_0_arm64"}},
-		{os: "darwin", arch: "amd64", npmOS: "darwin", npmArch: "x64", wheelTags: []string{"macosx_12_0_x86_64"}},
+		{os: "darwin", arch: "arm64", npmOS: "darwin", npmArch: "arm64", wheelTags: []string{macOS + "arm64"}},
+		{os: "darwin", arch: "amd64", npmOS: "darwin", npmArch: "x64", wheelTags: []string{macOS + "x86_64"}},
 		{os: "windows", arch: "amd64", npmOS: "win32", npmArch: "x64", wheelTags: []string{"win_amd64"}},
 	}
 }
