@@ -195,6 +195,7 @@ func accessChanges() map[string]accessChange {
 // The test combines each access change with each channel. Before the reload, Bob has read the requests, and has given
 // the first of two approvals on another one [Q11].
 func TestReloadRemovesPermissionOnEveryChannel(t *testing.T) {
+	t.Parallel()
 	channels := map[string]approvalChannel{"http": byHTTP, "command": byCommand, "console": byConsole}
 	for name, c := range accessChanges() {
 		t.Run(name, func(t *testing.T) {
@@ -236,6 +237,7 @@ func TestReloadRemovesPermissionOnEveryChannel(t *testing.T) {
 
 // A metric reports the failed reload until the error is corrected.
 func TestFailedReloadStillAppliesValidChanges(t *testing.T) {
+	t.Parallel()
 	monitoring := freeAddress(t)
 	d := startWithTokens(t,
 		fmt.Sprintf(accessConfig, "bob: {token_file: bob.token, rights: [audit]}", "monitoring_listen: "+monitoring))
@@ -269,6 +271,7 @@ func TestFailedReloadStillAppliesValidChanges(t *testing.T) {
 
 // A reload doesn't invalidate the approvals of a user whom this server has never known [Q11].
 func TestReloadKeepsApprovalOfUnknownUser(t *testing.T) {
+	t.Parallel()
 	d := startWithTokens(t,
 		fmt.Sprintf(accessConfig, "bob: {token_file: bob.token, principal: bob, rights: [approve]}", ""))
 	d.ask("half", 9)
@@ -287,6 +290,7 @@ func TestReloadKeepsApprovalOfUnknownUser(t *testing.T) {
 }
 
 func TestProxySignInAcceptsManyGroups(t *testing.T) {
+	t.Parallel()
 	const proxy = "proxy: {secret_file: bob.token, user_header: User, groups_header: Groups, rights: {staff: [audit]}}"
 	d := startWithTokens(t, strings.Replace(fmt.Sprintf(accessConfig, "", ""), "tokens: true", proxy, 1))
 	r := d.request("/console/operations", "")
@@ -299,6 +303,7 @@ func TestProxySignInAcceptsManyGroups(t *testing.T) {
 }
 
 func TestReloadWarnsOfRemovedUsersCredential(t *testing.T) {
+	t.Parallel()
 	const bob = "bob: {token_file: bob.token, principal: f3b1, tenant: a, rights: [approve], scopes: [lead]}"
 	d := startWithTokens(t, fmt.Sprintf(accessConfig, bob, "people: {robert: {tenant: a, other_names: [f3b1]}}"))
 	d.write("pawl.yaml", fmt.Sprintf(accessConfig, bob, ""))

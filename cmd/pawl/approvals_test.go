@@ -57,6 +57,7 @@ credentials: {app: {token_file: app.token, rights: [execute, approve, on_behalf]
 
 // 50 requesters and 50 approvers on two servers produce one grant and one action [Q4].
 func TestApprovals_ConcurrentRequestsRunOneAction(t *testing.T) {
+	t.Parallel()
 	t.Run("sqlite", func(t *testing.T) { approvalRace(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) { approvalRace(t, pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t)) })
 }
@@ -106,6 +107,7 @@ func approvalRace(t *testing.T, store string) {
 
 // A client receives the duplicate warning, the rejection's reason, the order, and the counts [Q13].
 func TestApprovals_ClientGetsWarningsAndCounts(t *testing.T) {
+	t.Parallel()
 	ctx, bob := t.Context(), pawl.Caller{Principal: "bob"}
 	c := startPayoutServer(t, t.TempDir(), "store: sqlite:pawl.db\napprovals: [{kind: payout}]", nil)
 	_, _ = c.Ask(ctx, approvals.Request{ID: "t-1", For: pawl.Caller{Principal: "alice"}, Intent: payout{}})
@@ -131,6 +133,7 @@ func TestApprovals_ClientGetsWarningsAndCounts(t *testing.T) {
 
 // A waiting client gets ErrExpired and doesn't resubmit the request. The chat is notified of both events.
 func TestApprovals_ExpiryReachesClientAndChat(t *testing.T) {
+	t.Parallel()
 	t.Run("own link", func(t *testing.T) {
 		expiryAndChat(t, `link: "https://office.example/{id}"`, "https://office.example/")
 	})
@@ -166,6 +169,7 @@ notify: {format: slack, url_file: chat.url, allow_addresses: [127.0.0.0/8], `+se
 
 // TestApprovals_Guide runs the guide's blocks.
 func TestApprovals_Guide(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		needtest.Missing(t, "the guide's commands need Unix")
 	}
@@ -201,6 +205,7 @@ func TestApprovals_Guide(t *testing.T) {
 
 // TestPackagesConfiguration checks the configuration that the web service guide recommends.
 func TestPackagesConfiguration(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/guides/web-service.md")
 	if err != nil {
 		t.Fatal(err)

@@ -33,6 +33,7 @@ func (d *deployment) readExport(command string) (rows []map[string]string, stder
 
 // The test follows "Answer an auditor's questions" in docs/reference/audit.md.
 func TestExportsSayWhoApprovedHowMuch(t *testing.T) { // [L4]
+	t.Parallel()
 	d := newGuideDir(t)
 	d.write("pawl.yaml", `
 store: sqlite:pawl.db
@@ -64,7 +65,7 @@ approve stopped 90000 carol
 pawl revoke stopped --by nina --reason fraud
 for id in small one two unclear; do pawl run --grant $id --for alice -- true; done`)
 
-	t.Setenv("PAWL_TOKEN", "the-token-of-the-reader")
+	d.setenv("PAWL_TOKEN", "the-token-of-the-reader")
 	for _, where := range []string{"", " --server " + d.url} {
 		since := " --csv --since " + time.Now().AddDate(0, 0, -7).Format(time.DateOnly)
 		operations, coverage := d.readExport("pawl operations" + since + where)

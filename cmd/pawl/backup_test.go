@@ -67,7 +67,7 @@ func (d *deployment) backUpUnderLoad(script string) {
 		d.admitNumbered(n, 15000)
 	}
 	backup := exec.CommandContext(d.Context(), "sh", "-euc", script)
-	backup.Dir = d.dir
+	backup.Dir, backup.Env = d.dir, append(os.Environ(), d.variables...)
 	var out strings.Builder
 	backup.Stderr = &out
 	done := make(chan error, 1)
@@ -109,6 +109,7 @@ func (d *deployment) finishRestore() {
 }
 
 func TestBackupPage_SQLite(t *testing.T) {
+	t.Parallel()
 	needtest.Programs(t, "sqlite3")
 	d := newGuideDir(t)
 	backup := backupBlock(t, "sqlite3")
@@ -149,14 +150,15 @@ func TestBackupPage_SQLite(t *testing.T) {
 }
 
 func TestBackupPage_PostgreSQL(t *testing.T) {
+	t.Parallel()
 	d := newGuideDir(t)
 	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	server.Exec(t, "CREATE ROLE app LOGIN")
 	server.Exec(t, "CREATE ROLE owner LOGIN")
 	server.Exec(t, "CREATE DATABASE app OWNER owner")
-	t.Setenv("PATH", pgtest.BinDir(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
-	t.Setenv("PAWL_STORE", server.DSN("app", "app"))
-	t.Setenv("OWNER", server.DSN("owner", "app"))
+	d.setenv("PATH", pgtest.BinDir(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	d.setenv("PAWL_STORE", server.DSN("app", "app"))
+	d.setenv("OWNER", server.DSN("owner", "app"))
 	blockAs := func(role, text string) string {
 		dsn := "'" + server.DSN(role, "app") + "'"
 		return strings.ReplaceAll(backupBlock(t, text), "postgres://pawl@db.example.com/pawl", dsn)
@@ -209,9 +211,10 @@ func TestBackupPage_PostgreSQL(t *testing.T) {
 }
 
 func TestBackupPage_MongoDB(t *testing.T) {
+	t.Parallel()
 	needtest.Programs(t, "gzip")
-	t.Setenv("PATH", mongotest.ToolsDir(t)+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	d := newGuideDir(t)
+	d.setenv("PATH", mongotest.ToolsDir(t)+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	launcher := mongotest.Launcher{TB: t}
 	source := "mongodb://" + launcher.StartReplicaSet("source", 1).Members[0].Address
 	target := "mongodb://" + launcher.StartReplicaSet("target", 1).Members[0].Address
@@ -223,10 +226,10 @@ func TestBackupPage_MongoDB(t *testing.T) {
 	if err := mongostore.Migrate(t.Context(), source+"/app", &mongostore.Options{Timings: quick}); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PAWL_STORE", source+"/app")
+	d.setenv("PAWL_STORE", source+"/app")
 	d.backUpUnderLoad(substitutions.Replace(backupBlock(t, "mongodump")))
 
-	t.Setenv("PAWL_STORE", target+"/app")
+	d.setenv("PAWL_STORE", target+"/app")
 	d.run("mv pawl.archive.gz complete")
 	d.run("head -c $(($(wc -c < complete) / 2)) complete > pawl.archive.gz")
 	d.runFailing(restore, "end of file")
@@ -238,6 +241,7 @@ func TestBackupPage_MongoDB(t *testing.T) {
 }
 
 func TestBackupPage_AutoApprovalIsSuspendedAfterRestore(t *testing.T) {
+	t.Parallel()
 	needtest.Programs(t, "sqlite3")
 	d := newGuideDir(t)
 	suspended := "store: sqlite:pawl.db\n" + blocksIn(t, "operating/backup-and-restore.md", "yaml")[0]

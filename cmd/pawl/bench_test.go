@@ -12,6 +12,7 @@ import (
 )
 
 func TestBench_RemovesItsSQLiteStore(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	c := benchCommand{
 		storeFlags: storeFlags{Store: "sqlite:" + filepath.Join(dir, "pawl.db")},
@@ -26,6 +27,7 @@ func TestBench_RemovesItsSQLiteStore(t *testing.T) {
 }
 
 func TestBench_RemovesItsPostgresSchema(t *testing.T) {
+	t.Parallel()
 	dsn := pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t)
 	c := benchCommand{storeFlags: storeFlags{Store: dsn}, Time: 50 * time.Millisecond}
 	if err := c.Run(t.Context()); err != nil {

@@ -31,6 +31,7 @@ const admitKey = "task admit --key order-17 --for ci --kind k"
 
 // No command reports a store as healthy if its rows were written with another secret.
 func TestCheck_DetectsChangedSecret(t *testing.T) { // [A2]
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
 	wantExit(t, store, "migrate", 0)
@@ -48,6 +49,7 @@ func TestCheck_DetectsChangedSecret(t *testing.T) { // [A2]
 }
 
 func TestCheck_WarnsOfRejectedCredentials(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
 	wantExit(t, store, "migrate", 0)

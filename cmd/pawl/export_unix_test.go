@@ -12,6 +12,7 @@ import (
 
 // An export into a closed pipe is logged, and then dies of SIGPIPE like any command in a pipeline [L3].
 func TestExport_IsLoggedAfterBrokenPipe(t *testing.T) {
+	t.Parallel()
 	dir := newStore(t)
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -28,11 +28,13 @@ func TestMain(m *testing.M) {
 
 // TestScriptsRunOnSQLite runs the commands as a user does. The scripts check output and exit codes.
 func TestScriptsRunOnSQLite(t *testing.T) {
+	t.Parallel()
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", "sqlite:pawl.db") })
 }
 
 // TestScripts_Postgres runs the scripts that need no file.
 func TestScripts_Postgres(t *testing.T) {
+	t.Parallel()
 	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", server.Database(t)) },
 		"absent", "adminlog", "approvals", "audit", "grant", "migrate",
@@ -42,6 +44,7 @@ func TestScripts_Postgres(t *testing.T) {
 // TestScripts_Server reruns each script whose commands accept --server, on its own server. The bearer token belongs to
 // the pipeline "ci". A line that begins with [!server] requires direct access to the store.
 func TestScripts_Server(t *testing.T) {
+	t.Parallel()
 	files, _ := filepath.Glob("testdata/script/*.txtar") // the pattern is valid
 	var names []string
 	for _, c := range newParser(t.Context()).Model.Leaves(true) {

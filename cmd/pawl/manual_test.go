@@ -105,6 +105,7 @@ func commandsIn(t *testing.T, text string) (all [][]string) {
 
 // The parser accepts each command and flag that the manual mentions. A sentence can omit arguments.
 func TestManual_Commands(t *testing.T) {
+	t.Parallel()
 	pages := []string{"../../README.md"}
 	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md"} {
 		found, err := filepath.Glob(pattern)
@@ -168,6 +169,7 @@ approvals: [{kind: payout.send}]
 // TestManual_Sessions runs the commands of the pages that need only a SQLite store. A table must have the columns that
 // its page shows.
 func TestManual_Sessions(t *testing.T) {
+	t.Parallel()
 	const grant = "pawl migrate; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
 	for page, before := range map[string]string{
 		"reference/audit.md":         grant + "; pawl retain-keys http.request 24h",
@@ -198,6 +200,7 @@ func TestManual_Sessions(t *testing.T) {
 
 // The test sends the page's requests, and compares each response with the page's. An ellipsis matches any text.
 func TestHTTPPageMatchesResponses(t *testing.T) {
+	t.Parallel()
 	d := newGuideDir(t)
 	d.start()
 	var variables, id, token string
@@ -232,13 +235,14 @@ func TestHTTPPageMatchesResponses(t *testing.T) {
 }
 
 func TestObservationsPage(t *testing.T) {
+	t.Parallel()
 	d := newGuideDir(t)
 	d.start()
-	t.Setenv("PAWL_TOKEN", "the-token-of-the-reader")
+	d.setenv("PAWL_TOKEN", "the-token-of-the-reader")
 	task := d.run("pawl task admit --server " + d.url +
 		` --key k --kind refund.create --details '{"order": "1187", "amount": "250.00"}'`)
-	t.Setenv("OPERATION", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(task))
-	t.Setenv("PAWL_SERVER", d.url)
+	d.setenv("OPERATION", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(task))
+	d.setenv("PAWL_SERVER", d.url)
 	d.run(strings.Join(blocksIn(t, "reference/observations.md", "sh"), "\n"))
 	if status := d.run("pawl status $OPERATION --server " + d.url); !strings.Contains(status, "re_1") {
 		t.Errorf("the observation didn't settle the operation:\n%s", status)
@@ -247,9 +251,10 @@ func TestObservationsPage(t *testing.T) {
 
 // TestPostgresPage sets a store up in both ways, and then runs the statements for a failover and a move.
 func TestPostgresPage(t *testing.T) {
+	t.Parallel()
 	d := newGuideDir(t)
 	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
-	t.Setenv("PATH", pgtest.BinDir(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	d.setenv("PATH", pgtest.BinDir(pgtest.NewestVersion(t))+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	for _, statement := range []string{
 		"CREATE ROLE app LOGIN", "CREATE ROLE owner LOGIN",
 		"CREATE DATABASE own OWNER app", "CREATE DATABASE app OWNER owner",

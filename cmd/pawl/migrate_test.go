@@ -11,6 +11,7 @@ import (
 )
 
 func TestMovePage(t *testing.T) {
+	t.Parallel()
 	d := newGuideDir(t)
 	target := "'" + pgtest.NewDatabase(t) + "'"
 	d.run("pawl migrate; pawl run --key k --kind mail.send --for ci -- true")
@@ -25,6 +26,7 @@ func TestMovePage(t *testing.T) {
 }
 
 func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
+	t.Parallel()
 	target := pgtest.NewDatabase(t)
 	file := "sqlite:" + filepath.Join(t.TempDir(), "pawl.db")
 	wantExit(t, target, "migrate --from=", 2, "sqlite:PATH")
@@ -37,6 +39,7 @@ func TestMigrate_InvalidMoveCreatesNoStore(t *testing.T) {
 }
 
 func TestMigrate_ReportsWhatOnlyTheOwnerCanAdd(t *testing.T) {
+	t.Parallel()
 	server := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	role := server.Role(t)
 	owner := server.Database(t)

@@ -30,8 +30,10 @@ func pageSteps(t *testing.T, page string) (all [][2]string) {
 // run runs a script in the directory, and returns its output.
 func (d *deployment) run(script string) string {
 	d.Helper()
+	needtest.Programs(d.T, "sh")
 	c := exec.CommandContext(d.Context(), "sh", "-euc", script)
 	c.Dir, c.Env = d.dir, append(os.Environ(), "PAWL_CONFIG=pawl.yaml")
+	c.Env = append(c.Env, d.variables...)
 	out, err := c.CombinedOutput()
 	if err != nil {
 		d.Fatalf("%v\n%s\n%s", err, script, out)
@@ -41,8 +43,9 @@ func (d *deployment) run(script string) string {
 
 // TestConfigurePage does what the page says.
 func TestConfigurePage(t *testing.T) {
+	t.Parallel()
 	d := &deployment{T: t, dir: t.TempDir()}
-	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
+	d.setenv("PAWL_LISTEN", "127.0.0.1:0")
 	for _, step := range pageSteps(t, "configure.md") {
 		switch text := step[1]; {
 		case step[0] == "yaml":

@@ -29,6 +29,7 @@ func command(t *testing.T, dir string, args ...string) *exec.Cmd {
 }
 
 func TestDemoPreventsDuplicateCredit(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	demo := command(t, dir, "demo")
 	out, err := demo.Output()
@@ -47,6 +48,7 @@ func TestDemoPreventsDuplicateCredit(t *testing.T) {
 
 // Scripts read the URL and the token by line and column.
 func TestServe_DevOutputKeepsItsLayout(t *testing.T) {
+	t.Parallel()
 	server := command(t, t.TempDir(), "serve", "--dev", "--listen", "127.0.0.1:0")
 	var out bytes.Buffer
 	stderrReader, stderr := io.Pipe()
@@ -107,6 +109,7 @@ func (s *devServer) call(ctx context.Context, method, path, body string, v any) 
 
 // Each signal stops the server with exit code 0, even during a long poll.
 func TestServe_ExitsCleanlyOnSignal(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
@@ -140,6 +143,7 @@ func TestServe_ExitsCleanlyOnSignal(t *testing.T) {
 }
 
 func TestServe_KeepsTokenAndReportsBusyPort(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	first, second := serve(t, dir), serve(t, dir)
 	if first.Token == "" || first.Token != second.Token {
@@ -156,6 +160,7 @@ func TestServe_KeepsTokenAndReportsBusyPort(t *testing.T) {
 
 // The command hangs here because it reads from a named pipe.
 func TestSecondSignalForcesExit(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	path := dir + "/pipe"
 	if err := exec.CommandContext(t.Context(), "mkfifo", "-m", "600", path).Run(); err != nil {

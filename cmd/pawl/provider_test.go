@@ -49,11 +49,12 @@ func (b *billingSystem) setDown(down bool) (credits int) {
 
 // TestProvidersGuide does what the page says, and then goes on with its server.
 func TestProvidersGuide(t *testing.T) {
+	t.Parallel()
 	billing := &billingSystem{}
 	provider := httptest.NewServer(billing)
 	defer provider.Close()
 	d := &deployment{T: t, dir: t.TempDir()}
-	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
+	d.setenv("PAWL_LISTEN", "127.0.0.1:0")
 	files, output := map[string]string{}, ""
 	for _, step := range pageSteps(t, "../guides/providers.md") {
 		switch text := step[1]; {
@@ -115,6 +116,7 @@ func TestProvidersGuide(t *testing.T) {
 
 // The requester only submits the request. The server calls the provider after the approval.
 func TestServerCallsProviderAfterApproval(t *testing.T) {
+	t.Parallel()
 	file := pageSteps(t, "../guides/providers.md")[0][1]
 	billing := &billingSystem{}
 	provider := httptest.NewServer(billing)
@@ -152,6 +154,7 @@ func TestServerCallsProviderAfterApproval(t *testing.T) {
 // The test runs the shipped provider file and the sample webhook of deploy/pawl.yaml, from an expired key to Stripe's
 // event.
 func TestShippedStripeFileSettlesRefund(t *testing.T) {
+	t.Parallel()
 	needtest.Programs(t, "sh", "curl")
 	const secret = "whsec_" + "made-up-for-this-test"
 	refund := func(status, operation string) string {
@@ -214,6 +217,7 @@ credentials: {alice: {token_file: alice, principal: alice, rights: [execute]}}
 }
 
 func TestRetainKeysWarnsIfTheProviderRemembersOperations(t *testing.T) {
+	t.Parallel()
 	const file = `
 host: https://billing.example.com
 example: {to: A}

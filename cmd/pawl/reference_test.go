@@ -34,6 +34,7 @@ func checkDemoInManual(t *testing.T, printed string) {
 }
 
 func TestPageOfDurations(t *testing.T) {
+	t.Parallel()
 	lines := pagetest.Header("Flag", "Default", "Description")
 	for _, command := range newParser(t.Context()).Model.Leaves(true) {
 		for _, flag := range command.Flags {
@@ -53,6 +54,7 @@ func TestPageOfDurations(t *testing.T) {
 
 // Help shows a flag's default as --flag=VALUE, so a placeholder that looks like a value would pass for the default.
 func TestPlaceholdersDoNotLookLikeDefaults(t *testing.T) {
+	t.Parallel()
 	for _, c := range newParser(t.Context()).Model.Leaves(true) {
 		for _, flag := range c.Flags {
 			if flag.PlaceHolder != "" && flag.PlaceHolder == strings.ToLower(flag.PlaceHolder) {

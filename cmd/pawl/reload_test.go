@@ -81,6 +81,7 @@ func startWithClients(t *testing.T, more string) (d *deployment, clients map[str
 }
 
 func TestReloadAppliesClientAuthorities(t *testing.T) {
+	t.Parallel()
 	const oldCA, newCA = "tls_client_ca: old.crt\n", "tls_client_ca: new.crt\n"
 	for name, c := range map[string]struct{ before, after, accepted string }{
 		"replaced":                 {before: oldCA, after: newCA, accepted: "new"},

@@ -63,6 +63,7 @@ func exitCode(t *testing.T, c *exec.Cmd) int {
 }
 
 func TestRun_ChecksServerTimeoutBeforeAsking(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := serve(t, dir, "--ask", "command.run")
 	run := func(wantCode int, wantOutput, flag string) {
@@ -99,6 +100,7 @@ func TestRun_ChecksServerTimeoutBeforeAsking(t *testing.T) {
 }
 
 func TestRun_ExcessiveTimeoutDoesNotHideRejections(t *testing.T) {
+	t.Parallel()
 	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("ci.token", "the-token-of-the-pipeline")
 	d.write("pawl.yaml", `
@@ -138,6 +140,7 @@ credentials: {ci: {token_file: ci.token, principal: ci, rights: [execute]}}
 }
 
 func TestRun_ConcurrentRunsStartCommandOnce(t *testing.T) {
+	t.Parallel()
 	dir := newStore(t)
 	var running sync.WaitGroup
 	for range 6 {
@@ -151,6 +154,7 @@ func TestRun_ConcurrentRunsStartCommandOnce(t *testing.T) {
 
 // The command receives each signal and handles it, and its outcome is recorded.
 func TestRun_ForwardsSignals(t *testing.T) {
+	t.Parallel()
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT} {
 		dir := newStore(t)
 		c := runOnce(t, dir, `trap 'echo >> signals' INT TERM QUIT; echo >> started
@@ -184,6 +188,7 @@ func waitForFile(t *testing.T, path string, lines int) {
 
 // If pawl is killed, the command keeps running, and no other run starts it again.
 func TestRun_DoesNotRerunAfterKill(t *testing.T) {
+	t.Parallel()
 	dir := newStore(t)
 	const script = `echo >> started; until test -f go; do sleep 0.05; done; echo >> ended`
 	c := runOnce(t, dir, script)
@@ -217,6 +222,7 @@ func TestRun_TimeoutStopsCommandAndDescendants(t *testing.T) {
 const childThatIgnoresSignals = `(trap '' TERM HUP; echo >> started; sleep 1000); echo ended`
 
 func TestRun_ResultLosesOneLineEnding(t *testing.T) {
+	t.Parallel()
 	for written, want := range map[string]string{`a\n`: `"a"`, `a\r\n`: `"a"`, `a\r`: `"a\r"`} {
 		dir := newStore(t)
 		if err := runOnce(t, dir, "printf '"+written+`' > "$PAWL_RESULT"`).Run(); err != nil {
@@ -228,6 +234,7 @@ func TestRun_ResultLosesOneLineEnding(t *testing.T) {
 
 // The outcome is recorded even if the server was down when the command exited.
 func TestRun_RecordsOutcomeAfterServerRestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := serve(t, dir)
 	c := runOnce(t, dir, "echo >> started; until test -f go; do sleep 0.05; done", "--timeout", "15s")
@@ -251,6 +258,7 @@ func TestRun_RecordsOutcomeAfterServerRestart(t *testing.T) {
 
 // Writing to a closed pipe doesn't kill pawl, so it still enforces the timeout and records the outcome.
 func TestRun_SurvivesBrokenPipe(t *testing.T) {
+	t.Parallel()
 	dir := newStore(t)
 	c := runOnce(t, dir, "trap 'exit 119' TERM; exec 2> /dev/null; sleep 1000 & echo >> started; wait",
 		"--timeout", "300ms")
@@ -267,6 +275,7 @@ func TestRun_SurvivesBrokenPipe(t *testing.T) {
 
 // Once a retry has started the command, no other run may report that the command never started.
 func TestRun_RetryClearsNotStartedState(t *testing.T) {
+	t.Parallel()
 	dir := newStore(t)
 	c := runOnce(t, dir, "echo >> started")
 	c.Env = append(c.Env, "TMPDIR="+dir+"/missing")
@@ -291,6 +300,7 @@ func TestRun_RetryClearsNotStartedState(t *testing.T) {
 
 // If the task can't be printed, a retry of the same command receives it.
 func TestTaskAdmit_ReleasesTaskIfOutputFails(t *testing.T) {
+	t.Parallel()
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
 		t.Skip(err)

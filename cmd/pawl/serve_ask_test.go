@@ -14,6 +14,7 @@ import (
 
 // Only the browser that signed in can approve [Q3], even after a restart, and the store of --dev gets no rule.
 func TestServe_AskRequiresApprovalInBrowser(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	flags := []string{"--ask", "refund.create", "--ask", "mail.send", "--ask", "mail.send"}
 	type response struct {
@@ -110,6 +111,7 @@ func visit(t *testing.T, browser *http.Client, address string, form url.Values, 
 }
 
 func TestQuoteForShellPreservesValue(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("this system has no sh")
 	}
@@ -123,6 +125,7 @@ func TestQuoteForShellPreservesValue(t *testing.T) {
 }
 
 func TestServe_DevLogsNoWarnings(t *testing.T) {
+	t.Parallel()
 	for _, flags := range [][]string{nil, {"--ask", "refund.create", "--ask", "command.run"}} {
 		s := serve(t, t.TempDir(), flags...)
 		_ = s.Process.Kill() // it has logged everything about its start

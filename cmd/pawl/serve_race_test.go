@@ -16,6 +16,7 @@ import (
 // Of 50 requests for each grant on two servers, at most one may perform the action, even though one server is killed
 // halfway through [A2].
 func TestServe_ConcurrentRequestsUseGrantOnce(t *testing.T) {
+	t.Parallel()
 	t.Run("sqlite", func(t *testing.T) { race(t, "sqlite:pawl.db") })
 	t.Run("postgres", func(t *testing.T) {
 		race(t, pgtest.Start(t, pgtest.NewestVersion(t), nil).Database(t))

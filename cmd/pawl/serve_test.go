@@ -31,10 +31,16 @@ import (
 // A deployment is a directory with a server's configuration, and the server's process once it has started.
 type deployment struct {
 	*testing.T
-	dir string
+	dir       string
+	variables []string // added to the environment of each process
 	*exec.Cmd
 	log *bufio.Scanner
 	url string
+}
+
+// setenv sets a variable for the deployment's later processes. Unlike t.Setenv, it works in a parallel test.
+func (d *deployment) setenv(name, value string) {
+	d.variables = append(d.variables, name+"="+value)
 }
 
 func (d *deployment) write(name, text string) {
@@ -83,10 +89,12 @@ func (d *deployment) start() {
 	d.Helper()
 	path := filepath.Join(d.dir, "pawl.yaml")
 	migrate := command(d.T, d.dir, "migrate", "--config", path)
+	migrate.Env = append(migrate.Env, d.variables...)
 	if err := migrate.Run(); err != nil {
 		d.Fatalf("%v: %s", err, migrate.Stderr)
 	}
 	d.Cmd = command(d.T, d.dir, "serve", "--config", path)
+	d.Env = append(d.Env, d.variables...)
 	d.Stderr = nil
 	log, err := d.StderrPipe()
 	if err != nil {
@@ -119,6 +127,9 @@ func (d *deployment) awaitLog(message string) map[string]any {
 // signal sends a signal to the server.
 func (d *deployment) signal(s os.Signal) {
 	d.Helper()
+	if runtime.GOOS == "windows" && s != os.Kill {
+		d.Skip("Windows has no signals")
+	}
 	if err := d.Process.Signal(s); err != nil {
 		d.Fatal(err)
 	}
@@ -151,6 +162,7 @@ credentials:
 
 // SIGHUP replaces tokens and certificates. They keep working if another part of the configuration is invalid.
 func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send signals to another process")
 	}
@@ -268,6 +280,7 @@ func TestServe_ShutsDownGracefully(t *testing.T) {
 
 // A command explains what is wrong with its token, and how to trust a private certificate authority.
 func TestServe_ClientExplainsSetupErrors(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("this system may not read SSL_CERT_FILE")
 	}

@@ -15,6 +15,7 @@ import (
 
 // A provider's webhook settles an operation whose response was lost, and the receiver gets a notification.
 func TestServe_WebhookSettlesOperation(t *testing.T) {
+	t.Parallel()
 	notified := make(chan string, 1)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var notice struct {

@@ -13,6 +13,7 @@ import (
 
 // The test runs commands and a server on a database without fsync, and changes its password.
 func TestHostedDatabaseAllowsPasswordRotation(t *testing.T) {
+	t.Parallel()
 	database := pgtest.Start(t, pgtest.NewestVersion(t), map[string]string{"fsync": "off"})
 	role := database.Role(t, "PASSWORD 'first'")
 	store := pgtest.EditDSN(database.Database(t, "OWNER", role), role, "pawl_durable_storage=true", "pool_max_conns=2")
@@ -45,6 +46,7 @@ func TestHostedDatabaseAllowsPasswordRotation(t *testing.T) {
 
 // pawl check warns about a feature's missing tables and changes nothing. pawl migrate adds them.
 func TestMigrateAddsMissingTables(t *testing.T) {
+	t.Parallel()
 	repair := func(t *testing.T, store string, drop func()) {
 		d := &deployment{T: t, dir: t.TempDir()}
 		d.write("token", "the-token-of-the-operator")

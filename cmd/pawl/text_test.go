@@ -30,6 +30,7 @@ func TestInvalidUTF8IsRejected(t *testing.T) {
 }
 
 func TestGrantIDDoesNotShadowOperationID(t *testing.T) {
+	t.Parallel()
 	store, err := memstore.New(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +82,7 @@ func read(t *testing.T, path string) string {
 
 // The page has the same commands and descriptions as pawl --help, and every environment variable.
 func TestReferencePageMatchesHelp(t *testing.T) {
+	t.Parallel()
 	page := read(t, "../../docs/reference/command-line.md")
 	commands := newParser(t.Context()).Model.Leaves(true)
 	for _, c := range commands {
@@ -107,6 +109,7 @@ func TestReferencePageMatchesHelp(t *testing.T) {
 
 // A script must run each line of code in a guide. In a block with prompts, the other lines are output.
 func TestScriptsCoverGuideCommands(t *testing.T) {
+	t.Parallel()
 	id := regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
 	for guide, name := range map[string]string{
 		"quickstarts/shell":            "shell",

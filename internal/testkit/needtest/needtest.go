@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 )
 
@@ -83,6 +84,9 @@ func Missing(tb testing.TB, format string, args ...any) {
 func Programs(tb testing.TB, names ...string) {
 	tb.Helper()
 	for _, name := range names {
+		if name == "sh" && runtime.GOOS == "windows" { // Git's shell can be in PATH, but scripts use Unix paths
+			Missing(tb, "Windows has no Unix shell")
+		}
 		if _, err := exec.LookPath(name); err != nil {
 			Missing(tb, "%s isn't in PATH", name)
 		}
