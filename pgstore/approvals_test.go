@@ -99,10 +99,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 	} {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, setting)
-			options := longTimeout()
-			// For a busy machine; retries would hide the pooler's errors.
-			options.Timings.StoreCallTimeout = 20 * time.Second
-			s := via.open(t, options, "pool_max_conns=4")
+			s := via.open(t, longTimeout(), "pool_max_conns=4")
 			desk := deskOn(t, s)
 			var all sync.WaitGroup
 			for n := range 12 {
