@@ -185,7 +185,8 @@ func TestFormatOfEmbeddedJSONNumber(t *testing.T) {
 func TestFormatExcludesValuesThatJSONWouldChange(t *testing.T) {
 	for _, value := range []any{
 		"\xff", "\x00", int64(1<<53 + 1), math.NaN(), math.Inf(1), 1i, make(chan int), func() {},
-		map[[1]int]int{{1}: 1}, json.RawMessage(`{"a":1,"a":2}`),
+		map[[1]int]int{{1}: 1},
+		json.RawMessage(`{"a":1,"a":2}`),
 	} {
 		if _, err := rules.Encode(holder[any]{V: value}); !errors.Is(err, pawl.ErrInvalid) {
 			t.Errorf("%#v: got %v, want ErrInvalid", value, err)
