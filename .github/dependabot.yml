@@ -5,6 +5,7 @@ updates:
     directories: ["/", "/bench", "/internal/testkit/archtest", "/test/*", "/tools", "/tools/*"]
     schedule: {interval: weekly}
     allow: [{dependency-type: all}] # Go lists tools as indirect requirements
+    ignore: [{dependency-name: modernc.org/libc}] # a test pins it to the version that modernc.org/sqlite requires
     groups:
       go: {patterns: ["*"]}
   - package-ecosystem: npm

@@ -6,7 +6,19 @@ on:
 permissions: {}
 
 jobs:
+  test: # a separate job, so that no test has the release's permissions
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    permissions: {contents: read}
+    steps:
+      - uses: actions/checkout@v6
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version: oldstable, cache: false}
+      - run: make test
+
   release:
+    needs: test
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:
@@ -17,7 +29,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false, fetch-depth: 0}
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false} # other workflows can write to the cache
+        with: {go-version: oldstable, cache: false} # other workflows can write to the cache
       - run: make release
         env:
           GITHUB_TOKEN: ${{ github.token }}

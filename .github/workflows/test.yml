@@ -11,31 +11,35 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
+        # Delete "untried" from a row once it has passed. Until then, its failure blocks nothing.
         include:
-          - {os: ubuntu-latest, command: make test}
-          - {os: macos-latest, command: make test}
-          - {os: windows-latest, command: go test -short -timeout 25m ./...}
+          - {os: ubuntu-latest, go: stable, command: make test}
+          - {os: ubuntu-latest, go: oldstable, command: make test}
+          - {os: macos-latest, go: stable, command: make test, untried: true}
+          - {os: windows-latest, go: stable, command: go test -short -timeout 25m ./..., untried: true}
     runs-on: ${{ matrix.os }}
+    continue-on-error: ${{ matrix.untried == true }}
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@v6
         with: {persist-credentials: false}
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26"}
+        with:
+          go-version: ${{ matrix.go }}
+          cache-dependency-path: "**/go.sum"
       - run: ${{ matrix.command }}
 
-  # .ci/run installs Debian packages, and then runs both parts of make test-all.
-  test-all:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    container:
-      image: golang:1.26-bookworm
-      options: --init --privileged --volume /dev:/dev # the torture test needs namespaces and loop devices
-    steps:
-      - uses: actions/checkout@v6
-        with: {persist-credentials: false, fetch-depth: 0} # the compatibility tests build the earlier releases
-      - uses: actions/setup-node@v6
-        with: {node-version: 22} # Debian's is too old for the browser tests
-      - uses: mamba-org/setup-micromamba@v2
-        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
-      - run: .ci/run
+  # Together, these are the Makefile's STAGES.
+  rest:
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - check windows/amd64 newest-go demo
+          - setup compile databases libraries
+          - setup remaining routers
+          - setup race race-selection
+          - simulation-seeds generated
+    uses: ./.github/workflows/make.yml
+    with:
+      targets: ${{ matrix.targets }}

@@ -1,0 +1,45 @@
+package archtest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// wordsIn returns the words in the part of a file that a pattern's first group matches.
+func wordsIn(t *testing.T, name, pattern string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(repositoryRoot, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	match := regexp.MustCompile(pattern).FindSubmatch(text)
+	if match == nil {
+		t.Fatalf("%s has no match for %s", name, pattern)
+	}
+	return strings.Fields(strings.ReplaceAll(string(match[1]), "\\\n", " "))
+}
+
+// A test that is left to make long would never run if that target didn't list its package.
+func TestMakeLongRunsEveryLongTest(t *testing.T) {
+	listed := wordsIn(t, "Makefile", `(?s)\nlong:(.*?)\nplatforms:`)
+	isLong := regexp.MustCompile(`(needtest\.Long(Only)?|SkipOlderUnlessLong|pgtest\.Versions)\(`)
+	for _, f := range load(t, os.DirFS(repositoryRoot)) {
+		if strings.HasSuffix(f.path, "_test.go") && isLong.MatchString(f.text) &&
+			!slices.Contains(listed, "./"+f.dir()) {
+			t.Errorf("%s leaves tests to make long; add its package to that target in the Makefile", f.path)
+		}
+	}
+}
+
+func TestWorkflowRunsEveryStage(t *testing.T) {
+	inWorkflow := wordsIn(t, ".github/workflows/test.yml", `targets:((?:\n +- .*)+)`)
+	for _, stage := range wordsIn(t, "Makefile", `(?s)\nSTAGES :=(.*?)\n\n`) {
+		if !slices.Contains(inWorkflow, stage) {
+			t.Errorf("no job in .github/workflows/test.yml runs make %s", stage)
+		}
+	}
+}
