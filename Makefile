@@ -48,6 +48,9 @@ MODULES := $(dir $(wildcard go.mod */go.mod test/*/go.mod tools/*/go.mod $(ARCHT
 STAGES := setup check windows/amd64 newest-go demo compile databases libraries remaining routers race race-selection \
 	simulation-seeds generated
 
+# With fewer garbage collections, the compiler and the linker need much less CPU time. The linters would need gigabytes.
+test long-tests platforms $(filter-out check,$(STAGES)): export GOGC ?= 400
+
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile) $(PLATFORMS)
 

@@ -78,7 +78,7 @@ func wantStored[T any](t *testing.T, value T, inIntent, asResult string) {
 	if asResult == "" {
 		asResult = inIntent
 	}
-	formattest.WantBytes(t, string(op.Result), asResult)
+	formattest.WantBytes(t, op.Result, asResult)
 }
 
 func TestFormatOfBasicValues(t *testing.T) {
