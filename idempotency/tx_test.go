@@ -18,7 +18,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
-	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -33,9 +32,8 @@ type database struct {
 }
 
 func open(t *testing.T, address string) database {
-	generous := timingstest.Generous(timings.Timings{})
 	if strings.HasSuffix(address, ".db") {
-		store, err := sqlitestore.Open(t.Context(), address, &sqlitestore.Options{Timings: generous})
+		store, err := sqlitestore.Open(t.Context(), address, nil)
 		must.Succeed(t, err)
 		t.Cleanup(func() { must.Succeed(t, store.Close()) })
 		return database{
@@ -48,8 +46,7 @@ func open(t *testing.T, address string) database {
 			},
 		}
 	}
-	store, err := pgstore.Open(t.Context(), address,
-		&pgstore.Options{Timings: generous, Logger: slog.New(slog.DiscardHandler)})
+	store, err := pgstore.Open(t.Context(), address, &pgstore.Options{Logger: slog.New(slog.DiscardHandler)})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	return database{store, InTx[pgx.Tx](gateOn(t, store), callerOf, nil), func(r *http.Request, sql string) error {

@@ -99,7 +99,10 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 	} {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, setting)
-			s := via.open(t, longTimeout(), "pool_max_conns=4")
+			options := longTimeout()
+			// For a busy machine; retries would hide the pooler's errors.
+			options.Timings.StoreCallTimeout = 20 * time.Second
+			s := via.open(t, options, "pool_max_conns=4")
 			desk := deskOn(t, s)
 			var all sync.WaitGroup
 			for n := range 12 {

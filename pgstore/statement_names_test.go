@@ -13,7 +13,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
-	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -74,7 +73,7 @@ func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
 			p, via := behindPooler(t, "default_pool_size = 3", setting)
 			other := newFixture(t, p.dsn)
 			options := Options{
-				Timings: timingstest.LongTransactions(),
+				Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second},
 			}
 			stores := []*Store{
 				via.open(t, options, "pool_max_conns=4"),

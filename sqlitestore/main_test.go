@@ -18,7 +18,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -138,12 +137,7 @@ func newPath(t *testing.T) string { return filepath.Join(t.TempDir(), "pawl.db")
 
 func openStore(t *testing.T, path string, o *Options, h hooks) *Store {
 	t.Helper()
-	var options Options
-	if o != nil {
-		options = *o
-	}
-	options.Timings = timingstest.Generous(options.Timings)
-	s, err := open(t.Context(), path, &options, h)
+	s, err := open(t.Context(), path, o, h)
 	if err != nil {
 		t.Fatal(err)
 	}
