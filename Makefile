@@ -48,9 +48,6 @@ MODULES := $(dir $(wildcard go.mod */go.mod test/*/go.mod tools/*/go.mod $(ARCHT
 STAGES := setup check windows/amd64 newest-go demo compile databases libraries remaining routers race race-selection \
 	simulation-seeds generated
 
-# With fewer garbage collections, the compiler and the linker need much less CPU time. The linters would need gigabytes.
-test long-tests platforms $(filter-out check,$(STAGES)): export GOGC ?= 400
-
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile) $(PLATFORMS)
 
@@ -95,7 +92,7 @@ test-all: test ## everything that must pass before a change lands; downloads dat
 
 ##@ Stages of make test-all
 
-test-rest: $(STAGES) ## every stage that follows make test
+test-rest: $(STAGES) ## every stage that follows make test: check, windows/amd64 (vet), and those below
 
 stages:
 	@echo $(STAGES)
@@ -124,7 +121,7 @@ DATABASE_PACKAGES := ./mongostore ./test/released ./approvals ./pgstore ./cmd/pa
 SLOWEST := ./console ./test/sdk ./test/sweep
 
 databases: compile ## the tests that make test didn't run, in the packages that use PostgreSQL and MongoDB most
-	$(TEST_REST) -p 3 -parallel 4 $(DATABASE_PACKAGES)
+	$(TEST_REST) -p 3 $(DATABASE_PACKAGES)
 
 libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
 	lint=$(LINT) && cd test/libraries && $$lint run
@@ -149,6 +146,7 @@ race-selection: ## some tests of the stores' queues, approvals, the engine, the 
 ifeq ($(HAS_RACE),)
 	@echo "SKIP: the race detector needs cgo; install gcc"
 else
+	$(COMPILE) -race ./sqlitestore ./pgstore ./mongostore ./approvals ./console ./internal/core ./test/simulation
 	$(TEST) -race -run '$(RACE_QUEUES)' ./sqlitestore ./pgstore ./mongostore
 	$(TEST) -race -parallel 6 -skip '$(RACE_TOO_SLOW)' ./approvals ./console ./internal/core ./test/simulation
 	$(TEST) -race -run '$(RACE_PROXY)' ./test/mcp
@@ -174,7 +172,7 @@ long: setup platforms simulation-bugs long-tests newest ## what make test-all le
 LONG_DATABASE_PACKAGES := ./test/released ./mongostore ./pgstore ./approvals ./idempotency ./test/torture \
 	./cmd/pawl/internal/move ./internal/testkit/pgtest
 LONG_PACKAGES := ./console ./test/sdk ./test/packages ./examples/agents ./test/install ./test/deploy ./test/clients \
-	./test/wine ./sdk/pack ./storetest
+	./test/wine ./storetest
 
 # The sweep runs alone, because its many processes can make another test's database time out.
 long-tests: export PAWL_LONG = 1

@@ -12,7 +12,7 @@ import (
 )
 
 func TestNoticesCoverEveryLinkedModule(t *testing.T) {
-	needtest.LongOnly(t, needtest.Deployment)
+	needtest.SecondTier(t, needtest.Deployment)
 	t.Chdir("../..")
 	targets, err := findPlatforms([]string{"linux/amd64", "darwin/arm64", "windows/amd64"})
 	must.Succeed(t, err)
@@ -37,7 +37,7 @@ func TestNoticesCoverEveryLinkedModule(t *testing.T) {
 }
 
 func TestOnlyAllowedLicensesPass(t *testing.T) {
-	needtest.LongOnly(t, needtest.Deployment)
+	needtest.SecondTier(t, needtest.Deployment)
 	t.Chdir("../..")
 	collector, err := newNoticeCollector(t.Context(), t.TempDir())
 	must.Succeed(t, err)

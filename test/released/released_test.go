@@ -68,6 +68,13 @@ func TestBinariesStayCompatible(t *testing.T) {
 		defer waiting.Wait()
 		if release.AtLeast(releasedtest.Third) {
 			waiting.Go(func() { t.Run("format 3", func(t *testing.T) { onEachStore(t, release, v.testFormat3) }) })
+		}
+		t.Run("move", v.testMove)
+
+		// The tests above read a release's stored data. Those below compare its programs.
+		waiting.Wait()
+		releasedtest.SkipOlderUnlessLong(t, release)
+		if release.AtLeast(releasedtest.Third) {
 			t.Run("responses of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Responses) })
 			t.Run("output of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Output) })
 		} else {
@@ -83,7 +90,6 @@ func TestBinariesStayCompatible(t *testing.T) {
 		t.Run("configuration values", v.testConfigurationValues)
 		t.Run("responses", func(t *testing.T) { compare(t, v.released, v.current, responses) })
 		t.Run("side by side", v.testRollingUpgrade)
-		t.Run("move", v.testMove)
 		t.Run("duplicates", v.testDuplicatesOnSQLite)
 		if release == releasedtest.First {
 			return
@@ -99,12 +105,10 @@ func TestBinariesStayCompatible(t *testing.T) {
 	})
 }
 
-// eachRelease runs a subtest for the newest release, and in make long for each release. source is a directory with that
-// release's files.
+// eachRelease runs a subtest for each release. source is a directory with that release's files.
 func eachRelease(t *testing.T, test func(t *testing.T, release releasedtest.Release, source string)) {
 	for _, release := range releasedtest.Releases() {
 		t.Run(release.String(), func(t *testing.T) {
-			releasedtest.SkipOlderUnlessLong(t, release)
 			test(t, release, releasedtest.Source(t, release))
 		})
 	}

@@ -48,7 +48,6 @@ func TestReleasedPackagesStayCompatible(t *testing.T) {
 			continue
 		}
 		t.Run(release.String(), func(t *testing.T) {
-			releasedtest.SkipOlderUnlessLong(t, release)
 			source := releasedtest.Source(t, release)
 			released := current
 			released.sdk = filepath.Join(source, "sdk")
@@ -61,9 +60,11 @@ func TestReleasedPackagesStayCompatible(t *testing.T) {
 			})
 			t.Run("TypeScript API", func(t *testing.T) { current.compareTypes(t, project, currentProject) })
 			t.Run("old packages on a new server", func(t *testing.T) {
+				releasedtest.SkipOlderUnlessLong(t, release)
 				current.runMixed(t, project, currentServer)
 			})
 			t.Run("new packages on an old server", func(t *testing.T) {
+				releasedtest.SkipOlderUnlessLong(t, release)
 				current.runMixed(t, currentProject, releasedtest.Build(t, source))
 			})
 		})
