@@ -14,7 +14,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
-	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -159,9 +158,7 @@ func (w *fixture) wantErr(what string, err error, want error) {
 }
 
 func (w *fixture) ask(id string, c Credit) (pawl.Grant, error) {
-	return retrytest.Call(func() (pawl.Grant, error) {
-		return w.desk.Ask(w.Context(), approvals.Request{ID: id, For: alice, Intent: c, Why: "parcel lost"})
-	})
+	return w.desk.Ask(w.Context(), approvals.Request{ID: id, For: alice, Intent: c, Why: "parcel lost"})
 }
 
 // list returns what a person sees, by ID.
@@ -199,22 +196,13 @@ func (w *fixture) approve(by pawl.Caller, id string) error {
 // decision is the method Approve or Deny.
 type decision func(ctx context.Context, by pawl.Caller, seen, why string) (approvals.Review, error)
 
-// answer approves or denies a request, and retries temporary errors.
+// answer approves or denies a request.
 func (w *fixture) answer(decide decision, by pawl.Caller, seen, why string) error {
-	return errOf(retrytest.Call(func() (approvals.Review, error) { return decide(w.Context(), by, seen, why) }))
+	return errOf(decide(w.Context(), by, seen, why))
 }
 
 func (w *fixture) execute(id string, by pawl.Caller) (pawl.Operation, error) {
-	request := pawl.Request{Under: pawl.Grant{ID: id}, Caller: by}
-	op, err := w.gate.Execute(w.Context(), request)
-	if !errors.Is(err, pawl.ErrNotConfirmed) {
-		return op, err
-	}
-	op, err = retrytest.Call(func() (pawl.Operation, error) { return w.gate.Execute(w.Context(), request) })
-	if errors.Is(err, pawl.ErrPending) { // the first attempt created the operation, and runs it in the background
-		return w.gate.Wait(w.Context(), request)
-	}
-	return op, err
+	return w.gate.Execute(w.Context(), pawl.Request{Under: pawl.Grant{ID: id}, Caller: by})
 }
 
 func errOf(_ approvals.Review, err error) error { return err }

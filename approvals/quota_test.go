@@ -11,7 +11,6 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
 func quotaRule() approvals.Rule {
@@ -71,9 +70,7 @@ func TestQuotaUnderConcurrentRequests(t *testing.T) { // [Q12]
 		for i := range 50 {
 			all.Go(func() {
 				requester := pawl.Caller{Principal: "agent", Tenant: fmt.Sprint("invented-", i)}
-				_, err := retrytest.Call(func() (pawl.Grant, error) {
-					return w.desk.Ask(w.Context(), approvals.Request{ID: "t-1", For: requester, Intent: usd("5.00")})
-				})
+				_, err := w.desk.Ask(w.Context(), approvals.Request{ID: "t-1", For: requester, Intent: usd("5.00")})
 				switch {
 				case err == nil:
 					approved.Add(1)

@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
-	"github.com/pawl-go/pawl/internal/testkit/retrytest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pawltest"
@@ -179,13 +179,10 @@ func testNotSent(t *testing.T, a, b driver.Store) {
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {
-			retrytest.While(func() bool {
-				w := routes[i%2].post(key("returns"))
-				if w.Code != http.StatusCreated && w.Header().Get("Retry-After") == "" {
-					t.Errorf("got %d %s", w.Code, w.Body)
-				}
-				return w.Code == http.StatusServiceUnavailable
-			})
+			w := routes[i%2].post(key("returns"))
+			if w.Code != http.StatusCreated && w.Header().Get("Retry-After") == "" {
+				t.Errorf("got %d %s", w.Code, w.Body)
+			}
 		})
 	}
 	all.Wait()
@@ -208,7 +205,8 @@ func TestNotSentOnMongoDB(t *testing.T) {
 		t.Skip("starts MongoDB; set PAWL_LONG=1")
 	}
 	store, err := mongostore.Open(t.Context(),
-		mongotest.URI(mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members...), nil)
+		mongotest.URI(mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members...),
+		&mongostore.Options{Timings: timingstest.Generous(timings.Timings{})})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	testNotSent(t, store, store)

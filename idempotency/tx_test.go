@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -32,8 +33,9 @@ type database struct {
 }
 
 func open(t *testing.T, address string) database {
+	generous := timingstest.Generous(timings.Timings{})
 	if strings.HasSuffix(address, ".db") {
-		store, err := sqlitestore.Open(t.Context(), address, nil)
+		store, err := sqlitestore.Open(t.Context(), address, &sqlitestore.Options{Timings: generous})
 		must.Succeed(t, err)
 		t.Cleanup(func() { must.Succeed(t, store.Close()) })
 		return database{
@@ -46,7 +48,8 @@ func open(t *testing.T, address string) database {
 			},
 		}
 	}
-	store, err := pgstore.Open(t.Context(), address, &pgstore.Options{Logger: slog.New(slog.DiscardHandler)})
+	store, err := pgstore.Open(t.Context(), address,
+		&pgstore.Options{Timings: generous, Logger: slog.New(slog.DiscardHandler)})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	return database{store, InTx[pgx.Tx](gateOn(t, store), callerOf, nil), func(r *http.Request, sql string) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -193,7 +194,7 @@ func testUnsentErrorReasons(t *testing.T, uri string) {
 func testBusyTransactions(t *testing.T, uri string) {
 	for size, want := range map[string]int{"1": 1, "4": 3} {
 		s, w := openFaulty(t, uri+"?maxPoolSize="+size,
-			Options{Timings: timings.Timings{AdmissionBound: 30 * time.Second}})
+			Options{Timings: timingstest.DefaultTimeout(timings.Timings{AdmissionBound: 30 * time.Second})})
 		const transactions = 8
 		entered, release := make(chan bool, 2*transactions), make(chan struct{})
 		w.stall.Store(new(func() {
@@ -236,7 +237,7 @@ func testBusyTransactions(t *testing.T, uri string) {
 
 // testSlowLists checks that the store's own writes get a connection, however many lists wait for a response.
 func testSlowLists(t *testing.T, uri string) {
-	s, w := openFaulty(t, uri+"?maxPoolSize=4", Options{})
+	s, w := openFaulty(t, uri+"?maxPoolSize=4", Options{Timings: timingstest.DefaultTimeout(timings.Timings{})})
 	const lists = 8
 	sent, release := make(chan bool, 2*lists), make(chan struct{})
 	w.stall.Store(new(func() {
@@ -363,7 +364,7 @@ func testUnconfirmedBatch(t *testing.T, s *Store, primary *mongotest.Server) {
 func testWithoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.Server) { // [A3, A6, A11, A13]
 	primary := set.AwaitHealthy()
 	s, _ := openFaulty(t, mongotest.URI(servers...)+"?w=1&journal=false&readConcernLevel=local&readPreference=nearest",
-		Options{wait: noWait})
+		Options{Timings: timingstest.DefaultTimeout(timings.Timings{}), wait: noWait})
 	ctx, old, n := t.Context(), admit(t, s, keyedOp(s, "old")), keyedOp(s, "new")
 	runTx := func(key string) error {
 		_, _, err := s.PerformTx(ctx, keyedOp(s, key),

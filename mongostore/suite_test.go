@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/storetest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -115,6 +116,7 @@ func harness(servers []*mongotest.Server) storetest.New {
 func openFaulty(t *testing.T, uri string, o Options) (*Store, *faultyNetwork) {
 	t.Helper()
 	w := &faultyNetwork{}
+	o.Timings = timingstest.Generous(o.Timings)
 	o.Logger, o.client = slog.New(slog.DiscardHandler),
 		options.MergeClientOptions(o.client, options.Client().SetDialer(w))
 	s, err := Open(t.Context(), uri, &o)

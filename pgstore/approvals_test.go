@@ -11,6 +11,8 @@ import (
 	asking "github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
+	"github.com/pawl-go/pawl/timings"
 )
 
 type refund struct{ Order string }
@@ -61,7 +63,7 @@ func TestRequesterSeesApprovalAfterConnectionFailures(t *testing.T) {
 					via = &fixture{dsn: server.Pooler(t, p.dsn, "server_login_retry = 0"), schema: p.schema}
 				}
 				var network pgtest.Network
-				s := via.open(t, Options{dial: network.Dial})
+				s := via.open(t, Options{Timings: timingstest.DefaultTimeout(timings.Timings{}), dial: network.Dial})
 				requester := deskOn(t, s)
 				defer network.SetDown(true) // Close would wait for the statements that were lost
 				r := asking.Request{
@@ -99,10 +101,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 	} {
 		t.Run(setting, func(t *testing.T) {
 			p, via := behindPooler(t, setting)
-			options := longTimeout()
-			// For a busy machine; retries would hide the pooler's errors.
-			options.Timings.StoreCallTimeout = 20 * time.Second
-			s := via.open(t, options, "pool_max_conns=4")
+			s := via.open(t, longTimeout(), "pool_max_conns=4")
 			desk := deskOn(t, s)
 			var all sync.WaitGroup
 			for n := range 12 {

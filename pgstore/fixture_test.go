@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 )
 
 // fixture is one schema on a server.
@@ -109,7 +110,7 @@ func (p *fixture) await(t *testing.T, sql string) {
 // tryOpen opens a store on the schema.
 func (p *fixture) tryOpen(t *testing.T, o Options, parameters ...string) (*Store, error) {
 	t.Helper()
-	o.Schema = p.schema
+	o.Schema, o.Timings = p.schema, timingstest.Generous(o.Timings)
 	o.editSQL = func(sql string) string {
 		if p.edit != nil {
 			sql = p.edit(sql)

@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
-	"github.com/pawl-go/pawl/timings"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 )
 
 // This file holds that Pawl never weakens what an operator has set.
@@ -58,7 +58,7 @@ func evalInTx(ctx context.Context, t *testing.T, s *Store, expression string) (v
 }
 
 func longTimeout() Options {
-	return Options{Timings: timings.Timings{AdmissionBound: time.Minute}}
+	return Options{Timings: timingstest.LongTransactions()}
 }
 
 // refundTwice lets two functions under different keys read the sum, and then each refund all of it. It returns

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -53,7 +54,7 @@ func TestTransactionsLeaveConnections(t *testing.T) {
 	t.Parallel()
 	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, _, via *fixture) {
 		for size, want := range map[string]int{"pool_max_conns=1": 1, "pool_max_conns=4": 3} {
-			s := via.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, size)
+			s := via.open(t, Options{Timings: timingstest.DefaultTimeout(timingstest.LongTransactions())}, size)
 			running, end := startBlockedTxs(t, s, 8)
 			if running != want {
 				t.Errorf("with %s, %d functions are running, want %d", size, running, want)
@@ -74,7 +75,7 @@ func TestTransactionsLeaveConnections(t *testing.T) {
 func TestOwnersWaitLonger(t *testing.T) {
 	t.Parallel()
 	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
-	s := p.open(t, Options{Timings: timings.Timings{AdmissionBound: time.Minute}}, "pool_max_conns=1")
+	s := p.open(t, Options{Timings: timingstest.DefaultTimeout(timingstest.LongTransactions())}, "pool_max_conns=1")
 	o := mustAdmit(t, s, keyedOp(s))
 	conn, err := s.acquireInternal(t.Context(), false)
 	if err != nil {

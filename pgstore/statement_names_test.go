@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -73,7 +74,7 @@ func TestNamedStatementsSurvivePoolerSessionChanges(t *testing.T) {
 			p, via := behindPooler(t, "default_pool_size = 3", setting)
 			other := newFixture(t, p.dsn)
 			options := Options{
-				Timings: timings.Timings{AdmissionBound: time.Minute, StoreCallTimeout: 20 * time.Second},
+				Timings: timingstest.LongTransactions(),
 			}
 			stores := []*Store{
 				via.open(t, options, "pool_max_conns=4"),

@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -135,9 +136,18 @@ func (p *process) kill() []childMessage {
 
 func newPath(t *testing.T) string { return filepath.Join(t.TempDir(), "pawl.db") }
 
+func defaultTimeout() *Options {
+	return &Options{Timings: timingstest.DefaultTimeout(timings.Timings{})}
+}
+
 func openStore(t *testing.T, path string, o *Options, h hooks) *Store {
 	t.Helper()
-	s, err := open(t.Context(), path, o, h)
+	var options Options
+	if o != nil {
+		options = *o
+	}
+	options.Timings = timingstest.Generous(options.Timings)
+	s, err := open(t.Context(), path, &options, h)
 	if err != nil {
 		t.Fatal(err)
 	}

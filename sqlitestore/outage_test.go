@@ -352,7 +352,7 @@ func TestUnsafeJournalMode(t *testing.T) { // [A11]
 // Another process holds the write lock for longer than the store waits.
 func TestLockedFile(t *testing.T) {
 	path := newPath(t)
-	s := openStore(t, path, nil, hooks{})
+	s := openStore(t, path, defaultTimeout(), hooks{})
 	issue(t, s, "ticket-1")
 	other := openStore(t, path, nil, hooks{})
 	err := other.run(t.Context(), "", func(*txn) error {

@@ -35,14 +35,14 @@ func TestOwnersWaitLonger(t *testing.T) {
 	for _, process := range []string{"this process", "another process"} {
 		synctest.Test(t, func(t *testing.T) {
 			path, commitTakes := newPath(t), time.Duration(0)
-			slow := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
+			slow := openStore(t, path, defaultTimeout(), hooks{commit: func(commit func() error) error {
 				time.Sleep(commitTakes)
 				commitTakes = 0
 				return commit()
 			}})
 			s, tm := slow, slow.identity.Timings
 			if process == "another process" {
-				s = openStore(t, path, nil, hooks{})
+				s = openStore(t, path, defaultTimeout(), hooks{})
 			}
 			o := admitOp(t, s, "owned")
 			issue(t, s, "new")
@@ -80,7 +80,7 @@ func TestOwnersWaitLonger(t *testing.T) {
 func TestOwnersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		commits := 0
-		s := openStore(t, newPath(t), nil, hooks{commit: func(commit func() error) error {
+		s := openStore(t, newPath(t), defaultTimeout(), hooks{commit: func(commit func() error) error {
 			commits++
 			return commit()
 		}})
@@ -112,10 +112,10 @@ func TestWritesBetweenTransactions(t *testing.T) {
 	for _, process := range []string{"this process", "another process"} {
 		synctest.Test(t, func(t *testing.T) {
 			path := newPath(t)
-			busy := openStore(t, path, nil, hooks{})
+			busy := openStore(t, path, defaultTimeout(), hooks{})
 			s := busy
 			if process == "another process" {
-				s = openStore(t, path, nil, hooks{})
+				s = openStore(t, path, defaultTimeout(), hooks{})
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			var all sync.WaitGroup
@@ -145,7 +145,7 @@ func TestWritesBetweenTransactions(t *testing.T) {
 // TestFunctionThatHangs: after AdmissionBound, a function holds up nothing, even if it never returns.
 func TestFunctionThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openStore(t, newPath(t), nil, hooks{})
+		s := openStore(t, newPath(t), defaultTimeout(), hooks{})
 		o := admitOp(t, s, "owned")
 		_ = s.InTx(t.Context(), func(context.Context, *Tx, driver.Writer) error {
 			wantReason(t, s.Change(t.Context(), o.ID, addTakeover), "")
@@ -167,7 +167,7 @@ func TestSlowProcessStillGetsTheLock(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			path, commitTakes := newPath(t), time.Duration(0)
-			busy := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
+			busy := openStore(t, path, defaultTimeout(), hooks{commit: func(commit func() error) error {
 				time.Sleep(commitTakes)
 				return commit()
 			}})

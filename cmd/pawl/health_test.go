@@ -69,7 +69,7 @@ type monitoredStore struct {
 }
 
 func monitor(t *testing.T, url string) *monitoredStore {
-	m := &monitoredStore{T: t, url: url, store: enginetest.Open(t, url)}
+	m := &monitoredStore{T: t, url: url, store: enginetest.OpenWithDefaultTimeout(t, url)}
 	quiet := slog.New(slog.DiscardHandler)
 	gate, err := pawl.New(t.Context(), m.store, &pawl.Config{Passive: true, Logger: quiet})
 	must.Succeed(m, err)

@@ -27,7 +27,7 @@ func newAuthority(d *deployment, ip string) {
 // the current db.pem.
 func checkRotation(d *deployment, url, ip string, restart func()) {
 	d.run("cp db.crt ca.crt")
-	store := enginetest.Open(d.T, url)
+	store := enginetest.OpenWithDefaultTimeout(d.T, url)
 	find := func() error {
 		_, err := store.Find(context.Background(), driver.OperationID{1})
 		return err

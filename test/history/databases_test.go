@@ -22,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -42,7 +43,7 @@ func discardLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // shortRetention makes the whole history overdue, as after an operator has shortened the retention.
 func shortRetention() timings.Timings {
-	return timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour}
+	return timingstest.Generous(timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour})
 }
 
 // rowCopier turns the values of an action's rows into those of another, older action.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/jmoiron/sqlx"
 	"github.com/uptrace/bun"
@@ -18,8 +17,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/pgstore"
-	"github.com/pawl-go/pawl/timings"
 )
 
 func TestMain(m *testing.M) { os.Exit(pgtest.Main(m)) }
@@ -59,10 +58,9 @@ func newFixture(t *testing.T, pooled bool, defaults ...string) *fixture {
 		dsn = server.Pooler(t, dsn)
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	// for a busy machine
-	longTimeouts := timings.Timings{StoreCallTimeout: 20 * time.Second, AdmissionBound: time.Minute}
 	for i := range w.gates {
-		store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Logger: quiet, Timings: longTimeouts})
+		store, err := pgstore.Open(t.Context(), dsn,
+			&pgstore.Options{Logger: quiet, Timings: timingstest.LongTransactions()})
 		must.Succeed(w, err)
 		t.Cleanup(func() { store.Close() })
 		w.gates[i], err = pawl.New(t.Context(), store, &pawl.Config{Logger: quiet, Passive: true})

@@ -12,9 +12,11 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // requesterConfig is a configuration without its store. Its rules must follow.
@@ -123,13 +125,14 @@ func requireCounting(t *testing.T, address string) error {
 	}
 	var err error
 	quiet := slog.New(slog.DiscardHandler)
+	generous := timingstest.Generous(timings.Timings{})
 	switch scheme, path, _ := strings.Cut(address, ":"); scheme {
 	case "sqlite":
-		store, err = sqlitestore.Open(t.Context(), path, &sqlitestore.Options{Logger: quiet})
+		store, err = sqlitestore.Open(t.Context(), path, &sqlitestore.Options{Timings: generous, Logger: quiet})
 	case "mongodb":
-		store, err = mongostore.Open(t.Context(), address, &mongostore.Options{Logger: quiet})
+		store, err = mongostore.Open(t.Context(), address, &mongostore.Options{Timings: generous, Logger: quiet})
 	default:
-		store, err = pgstore.Open(t.Context(), address, &pgstore.Options{Logger: quiet})
+		store, err = pgstore.Open(t.Context(), address, &pgstore.Options{Timings: generous, Logger: quiet})
 	}
 	must.Succeed(t, err)
 	defer store.Close()

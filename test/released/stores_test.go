@@ -18,19 +18,17 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/pgstore"
-	"github.com/pawl-go/pawl/sqlitestore"
 )
 
 func TestOldSQLiteStoreStillWorks(t *testing.T) {
 	path := write(t, t.TempDir(), "store.db", read(t, "testdata", "store.db"))
 	before := rows(t, "sqlite", path, "pawl_")
-	store, err := sqlitestore.Open(t.Context(), path, nil)
-	must.Succeed(t, err)
-	defer store.Close()
+	store := enginetest.Open(t, "sqlite:"+path)
 	if diff := cmp.Diff(before, rows(t, "sqlite", path, "pawl_")); diff != "" {
 		t.Errorf("the rows changed (-released +now):\n%s", diff)
 	}
@@ -48,9 +46,7 @@ func TestOldPostgresStoreStillWorks(t *testing.T) {
 				if migrate {
 					must.Succeed(t, pgstore.Migrate(t.Context(), dsn, nil))
 				}
-				store, err := pgstore.Open(t.Context(), dsn, nil)
-				must.Succeed(t, err)
-				defer store.Close()
+				store := enginetest.Open(t, dsn)
 				if diff := cmp.Diff(before, rows(t, "pgx", dsn, "pawl.")); diff != "" {
 					t.Errorf("the rows changed (-released +now):\n%s", diff)
 				}

@@ -1,15 +1,11 @@
-// Package retrytest retries temporary errors in tests, as a real client does. On a busy machine, a correct server can
-// return 503, and a correct store can return ErrUnavailable or ErrNotConfirmed.
+// Package retrytest retries the temporary errors of a pawl process, as a real client does. The command has no setting
+// for StoreCallTimeout, so a correct server can return 503 under load. A test that opens its own store uses package
+// timingstest instead.
 //
 // A failed attempt might have written something, so a retry can get the response to a duplicate request.
 package retrytest
 
-import (
-	"errors"
-	"time"
-
-	"github.com/pawl-go/pawl/driver"
-)
+import "time"
 
 const (
 	// timeout is also how long a store keeps a request's quota slot (per_day) for its retries.
@@ -25,13 +21,4 @@ func While(attempt func() (temporary bool)) (retried bool) {
 		time.Sleep(backoff)
 	}
 	return retried
-}
-
-// Call retries a function after ErrUnavailable or ErrNotConfirmed, and returns the results of its last call.
-func Call[T any](attempt func() (T, error)) (result T, err error) {
-	While(func() bool {
-		result, err = attempt()
-		return errors.Is(err, driver.ErrUnavailable) || errors.Is(err, driver.ErrNotConfirmed)
-	})
-	return result, err
 }
