@@ -9,7 +9,9 @@ LINT := $$(go tool -modfile=tools/lint/go.mod -n golangci-lint)
 NEW_CODE_LINTERS := errcheck,errorlint,ineffassign,misspell,unconvert
 # Not ".", because .cache has Go files too.
 SOURCES := *.go */
-TEST_FLAGS := -count=1 -timeout 25m -vet=off
+# With fewer garbage collections, the compiler and the linker need much less CPU time. The tests keep the default.
+FAST_TOOLS := -toolexec 'env GOGC=400'
+TEST_FLAGS := $(FAST_TOOLS) -count=1 -timeout 25m -vet=off
 TEST := $(GOTESTSUM) -- $(TEST_FLAGS)
 
 # The supported platforms. docs/operating/install.md lists the same platforms.
@@ -38,7 +40,7 @@ TIERS := $(CURDIR)/.cache/test/tiers
 TEST_REST := $(TEST) -exec "'$(TIERS)' exec '$(RESULTS)'"
 
 # Compiles packages and their tests without linking them, so that no compiler competes with a running test.
-COMPILE := go list -export -test -f '{{""}}'
+COMPILE := go list $(FAST_TOOLS) -export -test -f '{{""}}'
 
 # Tools and some test suites are separate modules, so that users don't inherit their requirements.
 ARCHTEST := internal/testkit/archtest
@@ -104,7 +106,7 @@ FORMAT_PACKAGES = $(dir $(wildcard $(addsuffix /format_test.go,. ./* ./internal/
 
 newest-go: ## build with the newest release of Go, and check that it stores, hashes, and signs the same bytes
 	toolchain=$$(go list -m -f 'go{{.Version}}' go@latest) && export GOTOOLCHAIN=$$toolchain && go version && \
-		go build ./... && go test $(TEST_FLAGS) ./internal/canonical && \
+		go build $(FAST_TOOLS) ./... && go test $(TEST_FLAGS) ./internal/canonical && \
 		PAWL_TIER=1 go test $(TEST_FLAGS) -run '^TestFormat' $(FORMAT_PACKAGES)
 
 demo: ## show a double credit, and how Pawl prevents it
@@ -121,7 +123,7 @@ DATABASE_PACKAGES := ./mongostore ./test/released ./approvals ./pgstore ./cmd/pa
 SLOWEST := ./console ./test/sdk ./test/sweep
 
 databases: compile ## the tests that make test didn't run, in the packages that use PostgreSQL and MongoDB most
-	$(TEST_REST) -p 3 $(DATABASE_PACKAGES)
+	$(TEST_REST) -p 3 -parallel 4 $(DATABASE_PACKAGES)
 
 libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
 	lint=$(LINT) && cd test/libraries && $$lint run
@@ -174,22 +176,39 @@ LONG_DATABASE_PACKAGES := ./test/released ./mongostore ./pgstore ./approvals ./i
 LONG_PACKAGES := ./console ./test/sdk ./test/packages ./examples/agents ./test/install ./test/deploy ./test/clients \
 	./test/wine ./storetest
 
-# The sweep runs alone, because its many processes can make another test's database time out.
-long-tests: export PAWL_LONG = 1
-long-tests: compile
+# The parts are separate targets, so that make --keep-going runs the others after a failure.
+LONG_PARTS := long-generated long-tool-calls long-bench long-databases long-packages long-large-inputs long-sweep
+long-tests: $(LONG_PARTS)
+$(LONG_PARTS): export PAWL_LONG = 1
+$(LONG_PARTS): compile
+
+long-generated:
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
+
+long-tool-calls:
 	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
+
+long-bench:
 	go test -C bench $(TEST_FLAGS) .
+
+long-databases:
 	$(TEST) -timeout 60m -p 3 $(LONG_DATABASE_PACKAGES)
+
+long-packages:
 	$(TEST) -timeout 60m -p 3 $(LONG_PACKAGES)
+
+long-large-inputs:
 	$(TEST) -timeout 60m ./test/history ./cmd/pawl/internal/providerfile
+
+# The sweep runs alone, because its many processes can make another test's database time out.
+long-sweep:
 	$(TEST) -timeout 60m ./test/sweep
 
 platforms: $(PLATFORMS) ## vet the code and its tests for each supported platform, and build it
 	for platform in $(PLATFORMS); do GOOS=$${platform%/*} GOARCH=$${platform#*/} go build ./... || exit 1; done
 
 $(PLATFORMS):
-	GOOS=$(@D) GOARCH=$(@F) go vet ./...
+	GOOS=$(@D) GOARCH=$(@F) go vet $(FAST_TOOLS) ./...
 
 newest: setup ## the stores and the client packages on the newest databases and languages that conda-forge has
 	test/setup newest

@@ -53,6 +53,8 @@ func TestEachReleaseCompiles(t *testing.T) {
 		compile := command(t, releasedtest.Source(t, release), "go", "list", "-export", "./cmd/pawl")
 		output(t, compile, pinnedGo()...)
 	}
+	compile := command(t, releasedtest.Root(t), "go", "list", "-export", "./cmd/pawl")
+	output(t, compile, "GOTOOLCHAIN="+releasedtest.NewestToolchain(t))
 }
 
 // This test builds each version once, for all subtests that run it.
