@@ -104,8 +104,8 @@ func testLateAdmissions(t *testing.T, uri string) { // [A4, A12, P2, Q5]
 	runParallel(t, map[string]func(*testing.T){
 		"nothing":     newTest(time.Minute, time.Hour, true, func(*Store) error { return nil }),
 		"its expiry":  newTest(time.Minute, 4*time.Second, false, func(*Store) error { return sleep(ctx, 5100*time.Millisecond) }),
-		"a new epoch": newTest(3*time.Second, time.Hour, false, func(s *Store) error { return errorOf(s.RaiseEpoch(ctx)) }),
-		"a rule that was interrupted and repeated": newTest(3*time.Second, time.Hour, false, func(s *Store) error {
+		"a new epoch": newTest(8*time.Second, time.Hour, false, func(s *Store) error { return errorOf(s.RaiseEpoch(ctx)) }),
+		"a rule that was interrupted and repeated": newTest(8*time.Second, time.Hour, false, func(s *Store) error {
 			s.options.wait = func(context.Context, time.Duration) error { return context.Canceled }
 			wantError(t, s.Guard(ctx, kinds), driver.ErrUnavailable, "")
 			s.options.wait = sleep

@@ -54,7 +54,7 @@ func TestEachReleaseCompiles(t *testing.T) {
 		output(t, compile, pinnedGo()...)
 	}
 	compile := command(t, releasedtest.Root(t), "go", "list", "-export", "./cmd/pawl")
-	output(t, compile, "GOTOOLCHAIN="+releasedtest.NewestToolchain(t))
+	output(t, compile, "GOFLAGS=-buildvcs=false", "GOTOOLCHAIN="+releasedtest.NewestToolchain(t))
 }
 
 // This test builds each version once, for all subtests that run it.
