@@ -58,6 +58,12 @@ type opaqueHandler = core.Opaque[core.Handler]
 //	Timings() timings.Kind                         // the call timeout, and the provider's idempotency support
 //	Kind() string                                  // only for Call[Intent], whose type doesn't determine the kind
 //
+// If Precheck can't decide, it should return an error that wraps [ErrUnavailable]. Execute then returns a retryable
+// error, as it does after a timeout or a panic.
+//
+// During recovery, and if Pawl starts an approved action on its own, ctx lacks the values of the request's context. Put
+// everything that the methods need in the intent, the caller, or p.
+//
 // [New] returns ErrMisconfigured if Find, Precheck, or Timings has a different signature, or has a pointer receiver
 // although p isn't a pointer.
 func Handle[I Intent](p Performer[I]) Handler {

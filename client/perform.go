@@ -84,10 +84,7 @@ func (exec *execution) respond(op pawl.Operation, err error) {
 // done first, it returns, and the action continues in the background.
 func (c *Client) executeLocally(ctx context.Context, r pawl.Request, h *core.Handler) (pawl.Operation, error) {
 	if err := c.checkRequest(r, h); err != nil {
-		if op, statusErr := c.Status(ctx, r); op.ID != "" {
-			return op, statusErr // like a gate, return an existing operation even if its handler was removed
-		}
-		return pawl.Operation{}, err
+		return c.replayOrReject(ctx, r, err)
 	}
 	if ctx.Err() != nil { // like a gate, start nothing for a caller that has already canceled
 		return pawl.Operation{}, notConfirmed(ctx.Err())
@@ -120,27 +117,6 @@ func notConfirmed(cause error) error {
 		Text: "the server didn't confirm the operation; " +
 			"the action may have run, or can still run; retry the same request",
 	}
-}
-
-// checkRequest rejects a request that this process can't perform, before the grant is used. A request without an intent
-// passes, because only the server knows what was approved.
-func (c *Client) checkRequest(r pawl.Request, h *core.Handler) error {
-	intent, err := rules.Encode(r.Intent)
-	if err != nil || r.Intent == nil {
-		return err
-	}
-	if h == nil {
-		registered, ok := c.handlers[intent.Kind]
-		if !ok {
-			return &driver.Error{
-				Class:  driver.ErrRefused,
-				Reason: rules.ReasonKind,
-				Text:   "no handler is registered for the kind " + intent.Kind,
-			}
-		}
-		h = &registered
-	}
-	return h.Check(core.Call{Operation: driver.Operation{Intent: intent}})
 }
 
 // isRecoverable reports whether recovery can resolve an unknown outcome of h, by a lookup or by an idempotent retry. If

@@ -71,8 +71,9 @@ func (k *Keys) Rotate() error {
 // Withdraw deletes a key, so that all tokens signed with it are rejected. If it was the signing key or the next key,
 // another key replaces it.
 //
-// Withdraw an old key after its last grant has expired, and any key that may be compromised. If the file may have
-// leaked, withdraw all of its keys.
+// That includes the retry of a grant that has already run its action, so check a rejected token with Gate.Status, which
+// needs no key. Withdraw an old key only when callers no longer retry its grants, which can be long after they expire.
+// Withdraw a key that may be compromised at once. If the file may have leaked, withdraw all of its keys.
 //
 // Withdraw returns ErrNotFound if the ID is unknown.
 func (k *Keys) Withdraw(id string) error {

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -33,6 +34,11 @@ type Request struct {
 	Intent driver.Intent
 }
 
+// checkStatusAdvice ends the rejection of a token. No store read precedes that rejection, so the grant may have run its
+// action, for example before its signing key was withdrawn [A8].
+const checkStatusAdvice = "the grant may already have been used, " +
+	"so check its status, with the token and no intent, before you approve the action again"
+
 // verifyRequest validates r, and identifies the operation that it may start. For a signed grant, it checks the
 // signature, the realm (the store's name), the caller, and the intent. It writes nothing [A9]. The store checks expiry
 // and stored grants later, atomically with the insert.
@@ -43,14 +49,17 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 	if driver.ClassOf(err) == driver.ErrUnavailable {
 		err = rules.NotConfirmed(err) // the verifier's keys are unavailable, so the caller should retry
 	}
+	if driver.ClassOf(err) == driver.ErrRefused {
+		err = fmt.Errorf("%w; %s", err, checkStatusAdvice)
+	}
 	if err != nil {
 		return rules.Target{}, err
 	}
 	if target.Signed.Issuer != "" {
 		if target.Signed.Realm != g.identity.Realm { // prevents using the grant again in another store [A1]
 			return rules.Target{}, rules.Refused(rules.ReasonRealm,
-				"the grant is for the realm %s; this store's realm is %s",
-				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm))
+				"the grant is for the realm %s; this store's realm is %s; %s",
+				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm), checkStatusAdvice)
 		}
 		if !target.Signed.For.SameIdentity(target.Caller) {
 			return target, rules.WrapIfOtherCaller(target.Caller, target.Signed.For,
@@ -58,8 +67,8 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		}
 		if r.Intent.Kind != "" && r.Intent != target.Signed.Intent {
 			return rules.Target{}, rules.AddTypeHint(target.Signed.Intent, r.Intent, rules.Refused(rules.ReasonIntent,
-				"the request's intent differs from the approved intent, so this request started nothing; "+
-					"request a new approval for the changed intent"))
+				"the request's intent differs from the approved intent, so this request started nothing; %s",
+				checkStatusAdvice))
 		}
 		target.Intent = target.Signed.Intent
 	}

@@ -121,7 +121,7 @@ func (c *Client) send(ctx context.Context, req call) (r response, err error) {
 
 		delay := max(backoff.Next(), r.retryAfter)
 		delay += rand.N(delay / 2) // jitter, so that callers that were rejected together don't retry together
-		if req.noRetry || !rules.IsTemporary(err) || elapsed()+delay > retryTimeout ||
+		if req.noRetry || !rules.IsTemporary(err) || rules.IsProvisional(err) || elapsed()+delay > retryTimeout ||
 			!wait.SleepUnless(ctx, closed, delay) {
 			break
 		}

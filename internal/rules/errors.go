@@ -33,6 +33,8 @@ const (
 	ReasonClosed         = "closed"               // the gate or its store was closed
 	ReasonCredentials    = "provider_credentials" // a provider rejected the credentials of a provider file
 
+	ReasonPrecheckUnavailable = "precheck_unavailable" // a Precheck ended without a decision
+
 	// These reasons guarantee that nothing was written, and that no write is in flight.
 	ReasonOverloaded  = "overloaded"  // the concurrency limiter rejected the request, or it timed out in a queue
 	ReasonUnreachable = "unreachable" // no connection was available, so the request wasn't sent

@@ -138,7 +138,8 @@ func (v View) ExplainMissingGrant(target Target, known driver.Known) error {
 		return NotGranted(target.Use)
 	}
 	return Refused(ReasonUnapproved,
-		"%s isn't approved, and nothing ran; request approval with the same ID until you get its grant",
+		"%s isn't approved, and nothing ran; it can still run if its request is approved; "+
+			"request approval with the same ID until you get its grant, or withdraw the request",
 		Quoted(target.Use.Name))
 }
 

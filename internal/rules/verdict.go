@@ -66,7 +66,7 @@ func MayHaveWritten(err error) bool {
 		return false
 	}
 	isInternal := err != nil && driver.ClassOf(err) == ""
-	return IsTemporary(err) || isInternal
+	return IsTemporary(err) && !IsProvisional(err) || isInternal
 }
 
 // KeepUncertain returns the error to report for a call that may already have written something, or has seen an open

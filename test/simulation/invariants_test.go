@@ -169,6 +169,8 @@ func (w *simulation) checkResponse(ctx context.Context, what string, err error) 
 		}
 	case class == pawl.ErrFailed || class == pawl.ErrExpired || driver.ReasonOf(err) == "revoked":
 		w.recordRejection(o, "the response "+describeError(err))
+	case class == pawl.ErrRefused && driver.ReasonOf(err) == "precheck": // [A16]
+		w.recordRejection(o, "a final rejection by Precheck")
 	case class == pawl.ErrKeyReused || class == pawl.ErrInvalid:
 		w.violatef(o, "a valid request is rejected: %v", err)
 	case class == pawl.ErrRefused || class == pawl.ErrMisconfigured || class == pawl.ErrNotFound:

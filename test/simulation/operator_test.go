@@ -55,7 +55,7 @@ func (w *simulation) finishOrders() {
 	p := &process{sim: w, name: lastProcess}
 	defer w.background.Wait()
 	defer p.stop()
-	gate := p.openGate(true, p.handlers()...)
+	gate := p.openGate(true, p.handlers(nil)...)
 	time.Sleep(3 * time.Minute) // until leases have expired, and lookups have caught up
 	panicOnError(gate.Recover(ctx))
 	for _, o := range w.orders {

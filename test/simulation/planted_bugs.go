@@ -214,6 +214,13 @@ func authorizationBugs() []Bug {
 			DetectedAs: "hasn't seen the request",
 		},
 		{
+			Name:       "the rejection of an approved action is final",
+			File:       "internal/core/execute.go",
+			Old:        "if x.requestIsOpen &&",
+			New:        "if !BUG && x.requestIsOpen &&",
+			DetectedAs: "despite a final rejection by Precheck",
+		},
+		{
 			Name:       "an exhausted quota approves",
 			File:       "internal/desk/quota.go",
 			Old:        "case taken:",

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -132,7 +133,7 @@ func (w *simulation) startNode(i int) {
 	defer n.starting.Store(false)
 	var handlers []pawl.Handler
 	if w.scenario.uses(viaGate, viaServer, viaScript) {
-		handlers = n.handlers()
+		handlers = n.handlers(w.precheck())
 	}
 	n.gate = n.openGate(false, handlers...)
 	var err error
@@ -191,7 +192,7 @@ func (w *simulation) startWorker(i int) {
 	if !w.scenario.uses(viaWorker) {
 		return
 	}
-	p.openClient(p.handlers()...)
+	p.openClient(p.handlers(nil)...)
 	if !w.scenario.passiveWorkers {
 		return
 	}
@@ -205,8 +206,8 @@ func (w *simulation) startWorker(i int) {
 }
 
 // handlers returns p's handler for each kind. They use the engine's types, as provider files do, because only those
-// can carry a provider's ID or Retry-After.
-func (p *process) handlers() []pawl.Handler {
+// can carry a Retry-After. precheck applies to the kind that requires approval, and can be nil.
+func (p *process) handlers(precheck func(context.Context, core.Call) error) []pawl.Handler {
 	traits := p.sim.scenario.provider
 	var handlers []pawl.Handler
 	for _, kind := range []string{plainKind, guardedKind} {
@@ -219,9 +220,26 @@ func (p *process) handlers() []pawl.Handler {
 				return p.lookUp(ctx, c.Operation.ID)
 			}
 		}
+		if kind == guardedKind {
+			inner.Precheck = precheck
+		}
 		var handler pawl.Handler
 		core.WrapInto(&handler, inner)
 		handlers = append(handlers, handler)
 	}
 	return handlers
+}
+
+// precheck returns a Precheck that changes its answer: it rejects each order for its first few seconds. It returns nil
+// unless the scenario has changing rules.
+func (w *simulation) precheck() func(context.Context, core.Call) error {
+	if !w.scenario.ruleChanges {
+		return nil
+	}
+	return func(_ context.Context, c core.Call) error {
+		if o := w.orderOfID(c.Operation.ID); o != nil && time.Since(o.startsAt) < 10*time.Second {
+			return errors.New("the budget is empty")
+		}
+		return nil
+	}
 }

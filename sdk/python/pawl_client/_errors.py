@@ -52,6 +52,11 @@ class Problem(Exception):
         return self.type in ("unavailable", "not-confirmed")
 
     @property
+    def is_provisional(self) -> bool:
+        """Whether Pawl rejected this attempt, but another process can still start the approved action."""
+        return self.type == "not-confirmed" and self.reason in ("precheck", "unknown_kind", "invalid")
+
+    @property
     def is_unsupported(self) -> bool:
         """Whether Pawl itself responded that it doesn't have the endpoint. A proxy's 404 doesn't qualify."""
         return self.reason == "unsupported"
@@ -61,7 +66,7 @@ class Problem(Exception):
         """Whether a write that failed in this way may have taken effect anyway, or still can."""
         if self.reason == NOT_PAWL:  # a 3xx or 4xx usually means a wrong URL, which must not look retryable
             return self.status // 100 == 2
-        if self.reason in ("overloaded", "unreachable", "closed"):
+        if self.reason in ("overloaded", "unreachable", "closed") or self.is_provisional:
             return False
         return self.is_temporary or self.type == "internal"
 

@@ -130,7 +130,8 @@ class Server:
                 reported = problem.keep_uncertain() if uncertain else problem
                 # Add jitter, so that clients that were rejected together don't all retry together.
                 delay = max(backoff.next(), problem.retry_after) * random.uniform(1, 1.5)
-                if no_retry or not problem.is_temporary or stopwatch.elapsed() + delay > RETRY_TIMEOUT:
+                can_retry = problem.is_temporary and not problem.is_provisional and not no_retry
+                if not can_retry or stopwatch.elapsed() + delay > RETRY_TIMEOUT:
                     raise reported from None
                 if retry_while_closing:
                     time.sleep(delay)

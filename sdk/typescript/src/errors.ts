@@ -64,6 +64,11 @@ export class Problem extends Error {
     return this.is("unavailable", "not-confirmed");
   }
 
+  /** Whether Pawl rejected this attempt, but another process can still start the approved action. */
+  get isProvisional(): boolean {
+    return this.is("not-confirmed") && ["precheck", "unknown_kind", "invalid"].includes(this.reason);
+  }
+
   /** Whether Pawl itself responded that it doesn't have the endpoint. A proxy's 404 doesn't qualify. */
   get isUnsupported(): boolean {
     return this.reason === "unsupported";
@@ -73,7 +78,7 @@ export class Problem extends Error {
   get mayHaveWritten(): boolean {
     // A 3xx or 4xx usually means a wrong URL, which must not look retryable.
     if (this.reason === notPawl) return this.status < 300;
-    if (["overloaded", "unreachable", "closed"].includes(this.reason)) return false;
+    if (["overloaded", "unreachable", "closed"].includes(this.reason) || this.isProvisional) return false;
     return this.isTemporary || this.is("internal");
   }
 

@@ -143,7 +143,8 @@ export class Server {
         const reported = uncertain ? problem.keepUncertain() : problem;
         // Add jitter, so that clients that were rejected together don't all retry together.
         const delay = Math.max(backoff.next(), problem.retryAfterMs) * (1 + Math.random() / 2);
-        if (options.noRetry || !problem.isTemporary || stopwatch.elapsed() + delay > retryTimeoutMs) throw reported;
+        const canRetry = problem.isTemporary && !problem.isProvisional && !options.noRetry;
+        if (!canRetry || stopwatch.elapsed() + delay > retryTimeoutMs) throw reported;
         if (!(await sleep(delay, options.retryWhileClosing ? undefined : this.#closing))) throw reported;
       }
     }

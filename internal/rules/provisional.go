@@ -1,0 +1,58 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// Any gate or worker can start an approved action on its own [Q9]. If one handler rejects that action, another instance
+// can accept it, or the same handler can later. This file keeps such a provisional rejection from looking final [A16].
+
+// CanStartUnattended reports whether known has the caller's own approval request for target's intent, and that request
+// is waiting or approved.
+func (v View) CanStartUnattended(target Target, known driver.Known) bool {
+	request := known.Request
+	if request == nil || !request.For.SameIdentity(target.Caller) || request.Intent != target.Intent { // [S1]
+		return false
+	}
+	// Unlike the status, the admission's conditions include the leeway after the grant's expiry.
+	_, err := v.Explain(target, known)
+	return RequestStatus(known) == RequestWaiting || !IsRejection(err)
+}
+
+// Provisional converts a handler's rejection of an action that can still start to ErrNotConfirmed, with the same reason
+// and cause.
+func Provisional(rejection error) error {
+	original, ok := errors.AsType[*driver.Error](rejection)
+	if !ok || !IsVerdict(rejection) {
+		return rejection
+	}
+	const advice = "; the approval request is still open, so the action can run later; " +
+		"withdraw the request to make this rejection final"
+	hint := strings.TrimSuffix(rejection.Error(), original.Text) // see ExplainTypes
+	return fmt.Errorf("%s%w", hint, &driver.Error{
+		Class:  driver.ErrNotConfirmed,
+		Reason: driver.ReasonOf(rejection),
+		Text:   original.Text + advice,
+		Cause:  original.Cause,
+	})
+}
+
+// IsProvisional reports whether err comes from [Provisional], in this process or on a server. The request wrote
+// nothing, and an immediate retry would get the same error.
+func IsProvisional(err error) bool {
+	switch driver.ReasonOf(err) {
+	case ReasonPrecheck, ReasonKind, string(driver.ErrInvalid):
+		return driver.ClassOf(err) == driver.ErrNotConfirmed
+	}
+	return false
+}
+
+// IsFromHandler reports whether err is a retryable error that describes a handler instead of the store. Its message is
+// meant for the caller, and neither that message nor its cause may be logged [S2].
+func IsFromHandler(err error) bool {
+	return IsProvisional(err) || driver.ReasonOf(err) == ReasonPrecheckUnavailable
+}
