@@ -26,8 +26,9 @@ type Call[I Intent] struct {
 
 // Performer is the interface that every handler implements. See [Handle].
 type Performer[I Intent] interface {
-	// Perform makes one call to the provider, and returns [Succeeded], [Failed], or [NotSent]. If it returns an error,
-	// the outcome is unknown.
+	// Perform makes one call to the provider, and returns [Succeeded], [Failed], [Pending], or [NotSent]. If it returns
+	// an error, the outcome is unknown. A response without an error can still describe a failed or pending action, so
+	// read its status.
 	Perform(ctx context.Context, c Call[I]) (Outcome, error)
 }
 
@@ -36,7 +37,7 @@ type Performer[I Intent] interface {
 type Finder[I Intent] interface {
 	// Find queries the provider for the call with c.OperationID. It returns the outcome, or [Absent] if the provider
 	// has no such call. theirs must be the intent as the provider recorded it, which Pawl compares with the approved
-	// intent. If the provider's response lacks part of the intent, return the zero Outcome.
+	// intent. Copy only the fields that Perform never sends to the provider from c.Intent.
 	Find(ctx context.Context, c Call[I]) (theirs I, out Outcome, err error)
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// Outcome is the result of one provider call or lookup. Create one with [Succeeded], [Failed], [NotSent], or [Absent].
-// The zero value means that the outcome is unknown.
+// Outcome is the result of one provider call or lookup. Create one with [Succeeded], [Failed], [Pending], [NotSent],
+// or [Absent]. The zero value means that the outcome is unknown.
 //
 // Pawl stores results and reasons unencrypted, and shows them to users who can read the operation. It truncates a
 // reason to 1 KiB.
@@ -39,6 +39,14 @@ func Succeeded(result any) Outcome {
 func Failed(reason string) Outcome {
 	return Outcome{core.Wrap(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }
+
+// Pending reports that the provider has accepted the action under its own ID, and has no final outcome yet. Pawl then
+// makes no further call, and the status stays [StatusUnknown] until [Finder.Find] or a webhook reports the outcome.
+// Without Find, Pawl also escalates the operation to an operator when the call window closes.
+//
+// Pawl stores the first 200 characters of the ID, after replacing each run of characters other than ASCII letters,
+// digits, and _.:=@+- with an underscore. An empty ID doesn't prevent a retry at a provider that deduplicates calls.
+func Pending(providerID string) Outcome { return Outcome{core.Wrap(rules.Pending(providerID, ""))} }
 
 // NotSent reports that this call had no effect and is safe to retry. Either no connection was opened, or the provider
 // returned a response that it documents as "not processed", such as many providers' 429. NotSent implies nothing about

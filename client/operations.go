@@ -120,12 +120,20 @@ func (c *Client) Observe(ctx context.Context, o pawl.Observation) error {
 	if err != nil {
 		return err
 	}
-	return c.server.Observe(ctx, o.OperationID, api.Observation{
+	out := core.Unwrap(o.Outcome)
+	body := api.Observation{
 		Intent:  intent,
 		For:     caller,
-		Outcome: api.OutcomeOf(core.Unwrap(o.Outcome)),
+		Outcome: api.OutcomeOf(out),
 		From:    api.FromCaller(pawl.Caller{Principal: o.Source}),
-	})
+	}
+	body.Outcome.ProviderID = cmp.Or(out.Record.ID, out.ProviderID)
+	err = c.server.Observe(ctx, o.OperationID, body)
+	if driver.ClassOf(err) == driver.ErrInvalid && body.Outcome.ProviderID != "" { // an older server lacks the field
+		body.Outcome.ProviderID = ""
+		return c.server.Observe(ctx, o.OperationID, body)
+	}
+	return err
 }
 
 // sendRequest sends r with send, and returns its operation. As with a gate, the error is nil only if it succeeded.

@@ -266,8 +266,10 @@ func (c *Client) runTask(
 			if driver.ClassOf(err) != driver.ErrUnavailable { // this error may persist, and must not block recovery
 				resumeRecovery()
 			}
-			// Dropping an unknown outcome is safe, because an expired lease has the same meaning.
-			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation
+			// Dropping an unknown outcome is safe, because an expired lease has the same meaning. Without the ID of a
+			// pending action, however, the next owner could call again [G7].
+			known := out.Status != api.Unknown && out.Status != api.NeedsReconciliation ||
+				rules.ProviderID(out.Reason) != ""
 			if !known || c.background.Err() != nil {
 				return false
 			}

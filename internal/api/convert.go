@@ -119,13 +119,28 @@ func (b Outcome) Parse(allowed ...string) (rules.Outcome, error) {
 		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid,
 			"only a success can have result or result_base64 (not both), and only other outcomes can have a reason")
 	}
+	switch {
+	case b.ProviderID == "":
+	case b.Status == Unknown:
+		out = rules.Pending(b.ProviderID, b.Reason)
+	case b.Status == Failed:
+		out.ProviderID = rules.NormalizeProviderID(b.ProviderID)
+		out.Record = rules.Record{ID: b.ProviderID, Result: b.ProviderID}
+	default:
+		return rules.Outcome{}, driver.Errorf(driver.ErrInvalid,
+			"only the statuses unknown and failed can have provider_id; for a success, send the ID as result")
+	}
 	return out, nil
 }
 
 // OutcomeOf converts an outcome to a body that a server accepts. It applies the store's size limits, uses base64 for a
-// result that isn't acceptable text, and replaces rejected characters in the reason with U+FFFD.
+// result that isn't acceptable text, and replaces rejected characters in the reason with U+FFFD. It encodes the ID of a
+// pending action in the reason, which older servers accept too.
 func OutcomeOf(o rules.Outcome) Outcome {
 	o = o.Sanitize()
+	if o.Type == rules.OutcomeUnknown {
+		o.Reason = rules.WithProviderID(o.Reason, o.ProviderID)
+	}
 	body := Outcome{Status: strings.ReplaceAll(o.Type.String(), " ", "_"), Reason: o.Reason}
 	body.Result, body.ResultBase64 = splitResult(string(o.Result))
 	if strings.ContainsFunc(body.Result, isRejectedRune) {

@@ -33,7 +33,10 @@ func (c *changeBuilder) applyObserved(out Outcome, e driver.Entry) {
 		c.addEntry(e, out, effect)
 	case OutcomeUnknown:
 		effect := effectLogged
-		if c.next.Status == driver.Admitted {
+		if out.addsProviderID(c.next) && c.next.Standing > 0 { // [G7] without a call, it is another action's record
+			c.next.Status, effect = max(c.next.Status, driver.Unknown), effectApplied
+			c.setReason(out)
+		} else if c.next.Status == driver.Admitted {
 			c.next.Status, effect = driver.Unknown, effectApplied
 			c.setReason(Outcome{Reason: out.Reason})
 		}
@@ -63,7 +66,7 @@ func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
 		}
 		return effectLogged
 	case out.Type == OutcomeSucceeded:
-		isThisRecord := func(id string) bool { return identifies(id, out.Result) }
+		isThisRecord := func(id string) bool { return hasProviderID(out.Result, id) }
 		if op.Status == driver.Failed || slices.ContainsFunc(failedIDs(op.Reason), isThisRecord) {
 			c.addMark(driver.Contradicted)
 		}
@@ -87,7 +90,8 @@ func (c *changeBuilder) applyFinalOutcome(out Outcome) (effect string) {
 // and a provider replays its first response, so a stale success of the same record can still follow.
 func (c *changeBuilder) noteFailure(id string) {
 	op := &c.next
-	if ids := failedIDs(op.Reason); !op.Status.Settled() && IsProviderID(id) && !slices.Contains(ids, id) {
+	id = NormalizeProviderID(id)
+	if ids := failedIDs(op.Reason); !op.Status.Settled() && id != "" && !slices.Contains(ids, id) {
 		op.Status = max(op.Status, driver.Unknown) // Admitted with a reason would mean that nothing was sent
 		op.Reason = withFailedIDs(cmp.Or(op.Reason, "a call is in progress"), append(ids, id))
 	}

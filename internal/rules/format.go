@@ -3,6 +3,7 @@ package rules
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -68,6 +69,17 @@ func ReapprovalPrefix(laterID string) string {
 
 // providerIDSeparator precedes the provider's ID for the action, at the end of an operation's reason.
 const providerIDSeparator = "; the provider's ID is "
+
+const maxProviderID = 200
+
+var unstorableInProviderID = regexp.MustCompile(`[^\w.:=@+-]+`)
+
+// NormalizeProviderID returns the form in which a provider's ID is stored and compared. It replaces each run of
+// characters that a reason can't hold with an underscore, and truncates the result. The Python and TypeScript packages
+// do the same.
+func NormalizeProviderID(id string) string {
+	return truncateUTF8(unstorableInProviderID.ReplaceAllString(id, "_"), maxProviderID)
+}
 
 // failedIDSeparator precedes the ID of a record that was reported as failed. Only the provider's ID can follow it.
 const failedIDSeparator = "; a failure was reported for "

@@ -44,13 +44,13 @@ type Outcome struct {
 	Result []byte
 	Reason string
 
-	// Only the handlers of provider files, webhook readers, and the middleware set these fields. The HTTP API doesn't
-	// carry them.
-	ProviderID string        // the provider's own ID for an action that is pending or has failed
+	ProviderID string // the provider's own ID, normalized, for an action that is pending or has failed
+	Record     Record // the source of a success or failure
+
+	// Only the handlers of provider files and the middleware set these fields. The HTTP API doesn't carry them.
 	RetryAfter time.Duration // minimum delay before the next call or lookup
 	PausesKind bool          // whether RetryAfter applies to all operations of the kind
 	BacksOff   bool          // whether that pause doubles if it recurs, because the provider didn't specify it
-	Record     Record        // the source of a success or failure
 	Problem    error         // error to log; unlike Reason, it contains no text from the provider
 }
 
@@ -143,7 +143,7 @@ func Report(op driver.Operation, owner Owner, out Outcome, delay time.Duration, 
 		if out.Type == OutcomeNotSent && owner.HoldsPermit(op) && !op.Status.Settled() {
 			// Show the operator who reconciles the operation that this owner made no call [G3].
 			c.addEntry(entry, out, effectLogged)
-		} else if out.ProviderID != "" && ProviderID(op.Reason) == "" && op.Status <= driver.NeedsReconciliation {
+		} else if out.addsProviderID(op) {
 			c.next.Status = max(op.Status, driver.Unknown)
 			c.setReason(out) // [G7]
 			c.addEntry(entry, out, effectApplied)
@@ -210,9 +210,7 @@ func (owner Owner) hasInconclusiveFailure(op driver.Operation) bool {
 func ReportTask(
 	op driver.Operation, owner Owner, out Outcome, delay time.Duration, now time.Time,
 ) (driver.Change, error) {
-	if out.Type == OutcomeUnknown && reportsProviderID(out.Reason) { // [G7]
-		out.ProviderID = ProviderID(out.Reason)
-	}
+	out = out.decodeProviderID() // [G7]
 	if op.Status != driver.Conflict || !out.Final() || owner.HoldsPermit(op) {
 		return Report(op, owner, out, delay, now)
 	}

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,10 +11,8 @@ import (
 // of the operation's reason, where the console and the commands display it. The tables have no column for it, and their
 // schema is frozen for compatibility with older versions.
 
-var providerIDPattern = regexp.MustCompile(`^[\w.:=@+-]{1,200}$`)
-
 // IsProviderID reports whether id has a length and characters that allow storing it in a reason.
-func IsProviderID(id string) bool { return providerIDPattern.MatchString(id) }
+func IsProviderID(id string) bool { return id != "" && id == NormalizeProviderID(id) }
 
 // ProviderID extracts the provider's ID from a reason. It returns "" if there is none.
 func ProviderID(reason string) string {
@@ -65,14 +62,34 @@ func withFailedIDs(reason string, ids []string) string {
 // PendingReason returns the reason of an operation whose provider has no final outcome yet. note can be empty.
 func PendingReason(note string) string { return appendCause(pendingPrefix, note) }
 
+// Pending returns the outcome of an action that the provider has accepted under its own ID. Both arguments can be
+// empty.
+func Pending(providerID, note string) Outcome {
+	if !strings.HasPrefix(note, pendingPrefix) {
+		note = PendingReason(note)
+	}
+	return Outcome{Reason: note, ProviderID: NormalizeProviderID(providerID)}
+}
+
 // isPending reports whether reason shows that the provider assigned an ID and last reported the action as pending.
 func isPending(reason string) bool {
 	return ProviderID(reason) != "" && strings.HasPrefix(reason, pendingPrefix)
 }
 
-// reportsProviderID reports whether a task's reason has a form in which the packages send the provider's ID.
-func reportsProviderID(reason string) bool {
-	return strings.HasPrefix(reason, pendingPrefix) || strings.HasPrefix(reason, refundStatusPrefix)
+// decodeProviderID sets the ID of a task's outcome whose reason has one of the two forms in which clients send it.
+func (o Outcome) decodeProviderID() Outcome {
+	isEncoded := strings.HasPrefix(o.Reason, pendingPrefix) || strings.HasPrefix(o.Reason, refundStatusPrefix)
+	if o.Type == OutcomeUnknown && o.ProviderID == "" && isEncoded {
+		_, id, _ := strings.Cut(o.Reason, providerIDSeparator)
+		o.ProviderID = NormalizeProviderID(id)
+		o.Reason = WithProviderID(o.Reason, o.ProviderID)
+	}
+	return o
+}
+
+// addsProviderID reports whether o has the first provider's ID for op, whose outcome is neither known nor in conflict.
+func (o Outcome) addsProviderID(op driver.Operation) bool {
+	return o.ProviderID != "" && ProviderID(op.Reason) == "" && op.Status <= driver.NeedsReconciliation
 }
 
 // escapeSeparator replaces the semicolon of each separator in text with a comma. An error can quote the reason of

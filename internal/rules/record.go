@@ -33,7 +33,7 @@ func (r Record) isReferencedBy(op driver.Operation) bool {
 	if op.Status == driver.Succeeded {
 		return identifies(r.Result, op.Result)
 	}
-	return r.ID != "" && r.ID == ProviderID(op.Reason)
+	return r.ID != "" && NormalizeProviderID(r.ID) == ProviderID(op.Reason)
 }
 
 // CoversAllCalls reports whether a failure in this record rules out the success of every call for op [M3].
@@ -41,8 +41,8 @@ func (r Record) isReferencedBy(op driver.Operation) bool {
 // An operation has several outstanding calls only if its provider deduplicates them, so they share one record. It is
 // the one that op names. If op names none yet, only the creation time can show that a record isn't an earlier action's.
 func (r Record) CoversAllCalls(op driver.Operation) bool {
-	if pending := ProviderID(op.Reason); pending != "" && IsProviderID(r.ID) {
-		return r.ID == pending
+	if pending := ProviderID(op.Reason); pending != "" && r.ID != "" {
+		return NormalizeProviderID(r.ID) == pending
 	}
 	if op.Standing <= 1 || r.isReferencedBy(op) {
 		return true

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -33,15 +34,24 @@ func identifies(id string, result []byte) bool {
 	return id != "" && id == string(result) || resultHasOwnID(result, id)
 }
 
-func resultHasOwnID(result []byte, id string) bool {
+// hasProviderID is like identifies, for an ID that is normalized.
+func hasProviderID(result []byte, id string) bool {
+	return slices.ContainsFunc(append(ownIDsOf(result), string(result)), func(found string) bool {
+		return NormalizeProviderID(found) == id
+	})
+}
+
+func resultHasOwnID(result []byte, id string) bool { return slices.Contains(ownIDsOf(result), id) }
+
+func ownIDsOf(result []byte) (ids []string) {
 	all := identifiersOf(result)
 	for path, found := range all {
 		// Next to an id, a value that only looks like an ID refers to another record.
-		if found == id && (all[".id"] == "" || isIdentifierName(path)) {
-			return true
+		if all[".id"] == "" || isIdentifierName(path) {
+			ids = append(ids, found)
 		}
 	}
-	return false
+	return ids
 }
 
 var (

@@ -266,13 +266,14 @@ func (p *Provider) pendingOutcome(record json.RawMessage, r response) rules.Outc
 	}
 }
 
-// providerIDOf returns the provider's own ID in a record, or "" if it is missing or isn't safe to store.
+// providerIDOf returns the provider's own ID in a record, normalized, or "" if it is missing. With lookup_by_id, an ID
+// is unusable if normalizing changes it, because the lookup would then request another record.
 func (p *Provider) providerIDOf(record json.RawMessage) string {
 	id := textAt(record, p.file.Record.ID)
-	if !rules.IsProviderID(id) {
+	if p.hasLookupByID() && !rules.IsProviderID(id) {
 		return ""
 	}
-	return id
+	return rules.NormalizeProviderID(id)
 }
 
 var trailingUUID = regexp.MustCompile(`[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$`)
