@@ -113,6 +113,7 @@ func (c *Client) registerHandler(h core.Handler) error {
 		return driver.Errorf(driver.ErrMisconfigured, "the handler of %s has a Precheck method, "+
 			"which a client can't call before the grant is used; check the request before Execute", h.Kind)
 	}
+	h.WarnOfIncompleteProvider(c.log)
 	c.handlers[h.Kind] = h
 	return nil
 }

@@ -21,8 +21,9 @@ const (
 	maxClaimSize   = 255
 	maxDetailsSize = 16 << 10
 
-	// Timestamps must be in seconds, between the years 2001 and 5138. The upper bound catches milliseconds.
-	minUnixTime int64 = 1_000_000_000
+	// Timestamps must be in seconds, between the years 1998 and 5138. The upper bound catches milliseconds, and the
+	// lower one allows the clock of testing/synctest, which starts in 2000.
+	minUnixTime int64 = 900_000_000
 	maxUnixTime int64 = 100_000_000_000
 )
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -27,6 +28,8 @@ type Gate struct {
 
 // NewGate returns a gate that is closed when the test ends. c may be nil. Passive and StrictNames are always enabled,
 // and the default logger writes to the test's output. If a handler is invalid, the test fails.
+//
+// The store's realm is "pawltest". To test signed grants, create c.Verifier for that realm.
 func NewGate(tb testing.TB, c *pawl.Config, handlers ...pawl.Handler) *Gate {
 	tb.Helper()
 	config := *cmp.Or(c, &pawl.Config{})
@@ -47,6 +50,7 @@ func (g *Gate) Advance(d time.Duration) {
 		g.tb.Fatalf("pawltest: Advance got %v; a store's clock can only move forward", d)
 	}
 	g.clock.offset.Add(int64(d))
+	core.Unwrap(g.Gate).AdvanceTimers(d)
 	must(g.tb, g.Recover(g.tb.Context()))
 	_, err := admin.Purge(g.tb.Context(), g.Store())
 	must(g.tb, err)
@@ -62,7 +66,7 @@ func (c *clock) now() time.Time { return c.start.Add(time.Duration(c.offset.Load
 func newStore(tb testing.TB) (*memstore.Store, *clock) {
 	tb.Helper()
 	c := &clock{start: time.Now().Add(-time.Minute).Truncate(time.Microsecond)}
-	store, err := memstore.New(&memstore.Options{Now: c.now})
+	store, err := memstore.New(&memstore.Options{Realm: "pawltest", Now: c.now})
 	must(tb, err)
 	c.offset.Add(int64(time.Minute)) // a new store rejects other issuers' grants for its first few seconds
 	return store, c

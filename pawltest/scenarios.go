@@ -16,9 +16,14 @@ func (sim *simulation) runWithoutFaults() (requests int, usesTransport bool) {
 	p := sim.startProcess(process{})
 	sim.execute(p, sim.Intent)
 	p.network.withLock(func() { requests, usesTransport = p.network.requests, len(p.network.proxies) > 0 })
-	if sim.operation().Status != driver.Succeeded || sim.countActions() == 0 {
+	if op := sim.operation(); op.Reason == "" || rules.AwaitsProvider(op.Reason) { // Perform returned no error
+		sim.runRecovery(process{})
+	}
+	op := sim.operation()
+	isPending := op.Status == driver.Unknown && rules.ProviderID(op.Reason) != ""
+	if op.Status != driver.Succeeded && !isPending || sim.countActions() == 0 {
 		sim.recordSetupError(violation{
-			message: "without any fault, the action must succeed, and Count must rise; " +
+			message: "without any fault, the action must succeed or be pending, and Count must rise; " +
 				"check Subject.Intent and Subject.Count",
 		})
 	} else if requests == 0 {

@@ -16,8 +16,9 @@ type Subject struct {
 	Handler func(*Network) pawl.Handler
 	// Intent is an action that the provider accepts, even several times with different idempotency keys.
 	Intent pawl.Intent
-	// Count returns how many actions the provider has accepted so far. It can start at any value, but only this test
-	// may change it. Query the provider directly, not through the Network.
+	// Count returns how many actions the provider has accepted so far, including pending ones, but not those that fail.
+	// It can start at any value, but only this test may change it. Query the provider directly, not through the
+	// Network.
 	Count func() (int, error)
 
 	// Refused is an action that the provider declines. If it is nil, Run skips the scenarios that need it.
@@ -36,6 +37,9 @@ type Subject struct {
 // A scenario fails if the provider performed the action twice, or if the handler reported an outcome that
 // [Subject.Count] contradicts. The failure message quotes the relevant advice from the handler guide. An operation that
 // requires manual reconciliation is safe, so Run only logs it.
+//
+// Run doesn't know the provider's statuses, so it can't check that the handler reads them. It passes a handler that
+// reports a pending action as a success. Test each status yourself, with [NewGate].
 //
 // Run makes the provider perform about 35 actions, and more if Perform sends several requests. Never use a production
 // account.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -73,6 +74,32 @@ func findTypeMismatch(a, b any) (names []string, inA, inB string) {
 		}
 	}
 	return nil, inA, inB
+}
+
+// FirstDifference returns the path of the first field that differs between two JSON documents, or exists in only one.
+// The fields of a come first. The path is empty if there is no such field, or if either document is invalid.
+func FirstDifference(a, b []byte) string {
+	var x, y any
+	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
+		return ""
+	}
+	return strings.Join(findDifference(x, y), ".")
+}
+
+func findDifference(a, b any) (names []string) {
+	_, childrenA := inspectValue(a)
+	_, childrenB := inspectValue(b)
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(childrenA)), slices.Sorted(maps.Keys(childrenB))) {
+		x, inA := childrenA[name]
+		y, inB := childrenB[name]
+		if inA != inB {
+			return []string{name}
+		}
+		if !reflect.DeepEqual(x, y) {
+			return append([]string{name}, findDifference(x, y)...)
+		}
+	}
+	return nil
 }
 
 // inspectValue returns the name of a decoded JSON value's type, and its children keyed by field name or array index.

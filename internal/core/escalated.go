@@ -19,19 +19,29 @@ const LookupInterval = 5 * time.Minute
 // LookupThrottle is a rate limiter that allows one round of lookups per LookupInterval, however often an application
 // runs a recovery pass. The zero value allows the first round immediately.
 type LookupThrottle struct {
-	mu   sync.Mutex
-	last wait.Stopwatch
+	mu      sync.Mutex
+	last    wait.Stopwatch
+	skipped time.Duration // simulated time since last
 }
 
 // Due reports whether a round may begin now. If so, it starts the next interval.
 func (p *LookupThrottle) Due() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last.Elapsed() < LookupInterval {
+	if p.last.Elapsed() < LookupInterval-p.skipped {
 		return false
 	}
 	p.last = wait.Start()
+	p.skipped = 0
 	return true
+}
+
+// AdvanceTimers makes Recover act as if d had passed in this process, for a test that moves the store's clock. Only the
+// interval between rounds of lookups doesn't use that clock.
+func (g *Gate) AdvanceTimers(d time.Duration) {
+	g.lookupThrottle.mu.Lock()
+	defer g.lookupThrottle.mu.Unlock()
+	g.lookupThrottle.skipped += d
 }
 
 // runLookupLoops looks up escalated operations until the gate closes. Each kind has its own goroutine, so that a slow

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -70,6 +71,15 @@ func (h Handler) Validate(taken bool) error {
 		return driver.Errorf(driver.ErrMisconfigured, "two handlers have the kind %s; register one", h.Kind)
 	}
 	return nil
+}
+
+// WarnOfIncompleteProvider logs a warning if h declares only a part of its provider's idempotency support, which has
+// the same effect as declaring none.
+func (h Handler) WarnOfIncompleteProvider(log *slog.Logger) {
+	if p := h.Timings.Provider; p != (timings.Provider{}) && !p.Complete() {
+		log.Warn("pawl: timings.Provider is incomplete, so Pawl never retries a call that may have been sent; "+
+			"set AtomicKeys, SameParameters, KeepsKeysFor, and ClockDifference, or none of them", "kind", h.Kind)
+	}
 }
 
 // A handler is a Handler with its effective timings on this store.
