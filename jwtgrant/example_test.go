@@ -2,6 +2,7 @@ package jwtgrant_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -57,10 +58,13 @@ func Example() {
 		op, err := gate.Execute(ctx, pawl.Request{Under: token, Caller: alice})
 		fmt.Println(op.Status, op.Result, err)
 	}
+	err = gate.Revoke(ctx, token, pawl.Revocation{By: "bob", Reason: "approved by mistake"})
+	fmt.Println("too late to revoke:", errors.Is(err, pawl.ErrRefused))
 	// Output:
 	// credit 250.00 to A-1187
 	// succeeded cr_1 <nil>
 	// succeeded cr_1 <nil>
+	// too late to revoke: true
 }
 
 // Another service approves the credit. It has keys of its own, and no store.

@@ -40,7 +40,23 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if errors.As(err, &failure) && failure.Op == "dial" {
 		return pawl.NotSent("no connection"), nil
 	}
-	return pawl.Succeeded(r.ID), err
+	if err != nil {
+		return pawl.Outcome{}, err
+	}
+	return outcomeOf(r), nil
+}
+
+// outcomeOf translates the statuses in the provider's documentation.
+func outcomeOf(r payments.Refund) pawl.Outcome {
+	switch r.Status {
+	case "succeeded":
+		return pawl.Succeeded(r.ID)
+	case "failed", "canceled":
+		return pawl.Failed(r.Status)
+	case "pending", "requires_action":
+		return pawl.Pending(r.ID)
+	}
+	return pawl.Outcome{} // any other status leaves the outcome unknown
 }
 
 // Find looks up the outcome of an earlier call by its idempotency key, which is the operation ID.
@@ -52,7 +68,7 @@ func (p Payments) Find(ctx context.Context, c pawl.Call[Refund]) (Refund, pawl.O
 	if err != nil {
 		return Refund{}, pawl.Outcome{}, err // Pawl retries the lookup later
 	}
-	return Refund{Order: r.Order, Amount: r.Amount}, pawl.Succeeded(r.ID), nil
+	return Refund{Order: r.Order, Amount: r.Amount}, outcomeOf(r), nil
 }
 
 // Timings sets the call timeout, and declares how the provider deduplicates calls by idempotency key.

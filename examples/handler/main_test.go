@@ -16,12 +16,14 @@ import (
 
 // provider performs one refund for each key, and declines refunds of nothing.
 type provider struct {
+	firstStatus, laterStatus string // in the response to a call, and to a lookup
+
 	mu      sync.Mutex
 	refunds map[string]payments.Refund
 }
 
-func newProvider(t *testing.T) (p *provider, url string) {
-	p = &provider{refunds: map[string]payments.Refund{}}
+func newProvider(t *testing.T, firstStatus, laterStatus string) (p *provider, url string) {
+	p = &provider{firstStatus: firstStatus, laterStatus: laterStatus, refunds: map[string]payments.Refund{}}
 	server := httptest.NewServer(p)
 	t.Cleanup(server.Close)
 	return p, server.URL
@@ -45,6 +47,10 @@ func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refund.ID = fmt.Sprint("re_", len(p.refunds)+1)
 		p.refunds[key] = refund
 	}
+	refund.Status = p.firstStatus
+	if r.Method == http.MethodGet {
+		refund.Status = p.laterStatus
+	}
 	_ = json.NewEncoder(w).Encode(refund)
 }
 
@@ -55,8 +61,14 @@ func (p *provider) count() (int, error) {
 }
 
 func TestHandlerConformance(t *testing.T) {
+	t.Run("immediate", func(t *testing.T) { runSuite(t, "succeeded", "succeeded") })
+	t.Run("pending at first", func(t *testing.T) { runSuite(t, "pending", "succeeded") })
+	t.Run("pending for days", func(t *testing.T) { runSuite(t, "pending", "pending") })
+}
+
+func runSuite(t *testing.T, firstStatus, laterStatus string) {
 	pawltest.Run(t, func(t *testing.T) pawltest.Subject {
-		p, url := newProvider(t)
+		p, url := newProvider(t, firstStatus, laterStatus)
 		return pawltest.Subject{
 			Handler: func(network *pawltest.Network) pawl.Handler {
 				return pawl.Handle(Payments{client: payments.Client{URL: network.URL(url)}})
@@ -69,7 +81,7 @@ func TestHandlerConformance(t *testing.T) {
 }
 
 func TestRunRefundsOnlyValidOrders(t *testing.T) {
-	_, url := newProvider(t)
+	_, url := newProvider(t, "succeeded", "succeeded")
 	_, err := run(t.Context(), url, Refund{Amount: "25.00"})
 	if !errors.Is(err, pawl.ErrRefused) {
 		t.Errorf("without an order: got %v", err)

@@ -17,7 +17,7 @@ var (
 )
 
 // Refund is a refund as the provider records it.
-type Refund struct{ ID, Order, Amount string }
+type Refund struct{ ID, Order, Amount, Status string }
 
 // Client calls the provider at a URL.
 type Client struct{ URL string }
