@@ -21,23 +21,26 @@ import (
 
 func kindsOfLanguageTests() map[string]kindConfig {
 	return map[string]kindConfig{
-		"python.once":   {rule: "none"},
-		"python.worker": {rule: "none"},
-		"node.once":     {rule: "none"},
-		"refund.create": {rule: "free: true"},
+		"python.once":    {rule: "none"},
+		"python.worker":  {rule: "none"},
+		"python.outcome": {rule: "none"},
+		"node.outcome":   {rule: "none"},
+		"node.once":      {rule: "none"},
+		"refund.create":  {rule: "free: true"},
 	}
 }
 
 // languageTests returns the tests that concern only one language.
 func (r *harness) languageTests() map[string]func(*testing.T) {
 	return map[string]func(*testing.T){
-		"only Python":       func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "python_test.py") },
-		"only Node.js":      func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "node_test.cjs") },
-		"Python frameworks": func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "frameworks_test.py") },
-		"an ESM bundle":     r.testBundle,
-		"OpenTelemetry":     r.testTracing,
-		"types":             r.testTypes,
-		"the manual":        r.testReferenceExamples,
+		"only Python":        func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "python_test.py") },
+		"only Node.js":       func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "node_test.cjs") },
+		"Python frameworks":  func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "frameworks_test.py") },
+		"provider responses": r.testProviderResponses,
+		"an ESM bundle":      r.testBundle,
+		"OpenTelemetry":      r.testTracing,
+		"types":              r.testTypes,
+		"the manual":         r.testReferenceExamples,
 	}
 }
 
@@ -87,6 +90,12 @@ func comparisons(t *testing.T) string {
 		}
 	}
 	return `{"values": ` + values + `, "agree": "` + agree.String() + `"}`
+}
+
+// testProviderResponses runs programs/responses.json through outcome functions in both languages.
+func (r *harness) testProviderResponses(t *testing.T) {
+	r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "outcome_test.py") // it has requests
+	r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "outcome_test.cjs")
 }
 
 // testBundle runs a minified ESM bundle in a directory that has no node_modules.

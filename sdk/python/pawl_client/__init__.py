@@ -6,7 +6,7 @@ doesn't run the action twice.
 
     pawl = Pawl()
 
-    @pawl.action("refund.create", find=find_refund)
+    @pawl.action("refund.create", find=find_refund, outcome=outcome_of_refund)
     def refund(call, order, amount): ...
 
     result = refund.ask("refund-17", {"order": "17", "amount": "250.00"}, user="alice")
@@ -18,12 +18,13 @@ To review the implementation, read _client.py, _request.py, and _owner.py, in th
 
 from ._client import Action, Pawl, Worker
 from ._errors import Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable
-from ._handler import Call, Found, NotSent, Pending, Refused
+from ._handler import Call, Done, Found, NotSent, Pending, Refused
 from ._result import Result
 
 __all__ = [
     "Action",
     "Call",
+    "Done",
     "Found",
     "Invalid",
     "Misconfigured",

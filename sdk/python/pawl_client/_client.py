@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, cast, get_origin, overload
 from . import _recovery
 from ._caller import AsyncCaller, Caller, Completion, SyncCaller
 from ._errors import Misconfigured, Problem
-from ._handler import Function, Handler
+from ._handler import Done, Function, Handler, NotSent, Pending, Refused
 from ._http import Address, check_settings
 from ._json import copy_details
 from ._owner import LEASE_MARGIN
@@ -89,11 +89,25 @@ class Pawl:
         result: type[Value],
     ) -> Callable[[Callable[..., Value | Awaitable[Value]]], "TypedAction[Details, Value]"]: ...
 
+    @overload
     def action(
         self,
         kind: str,
         *,
         find: Function | None = None,
+        outcome: Callable[[Any], Done[Value] | Refused | Pending | NotSent | None],
+        timeout: float = DEFAULT_TIMEOUT,
+        idempotent: bool = False,
+        details: type[Details] | None = None,
+        result: type[Value] | None = None,
+    ) -> Callable[[Function], "TypedAction[Details, Value]"]: ...
+
+    def action(
+        self,
+        kind: str,
+        *,
+        find: Function | None = None,
+        outcome: Function | None = None,
         timeout: float = DEFAULT_TIMEOUT,
         idempotent: bool = False,
         details: type | None = None,
@@ -101,15 +115,20 @@ class Pawl:
     ) -> Callable[[Function], "Action[Any, Any]"]:
         """Returns a decorator that registers the function for one kind of action: perform(call, **details).
 
-        The function, synchronous or async, calls the provider once, and returns the result only if the action
-        succeeded. It raises Refused or NotSent if nothing happened, and Pending if the provider hasn't finished. After
-        any other exception, the outcome is unknown.
+        The function, synchronous or async, calls the provider once, and returns the provider's record. It raises
+        Refused or NotSent if nothing happened. After any other exception, the outcome is unknown.
 
-        find(call, **details) looks up call.key at the provider when an outcome is unknown. After a success, it returns
-        the provider's record as a dict with every field of the details, or a Found. After a failure, it returns
-        Found(record, status="refused"). It raises Pending if the provider hasn't finished, and returns None if the
-        provider has no such call. Without find, an operator must resolve an unknown outcome, unless the action is
+        find(call, **details) looks up call.key at the provider when an outcome is unknown. It returns the provider's
+        record, or None if the provider has no such call. If the record lacks a field of the details, it returns
+        Found(details, record). Without find, an operator must resolve an unknown outcome, unless the action is
         idempotent.
+
+        outcome(record) interprets the records of both functions. It returns Done(result), Refused(reason), or
+        Pending(provider_id). A missed branch, an exception, or Done(None) leaves the outcome unknown.
+
+        Without outcome, a returned record counts as a success. Both functions must then raise Pending if the provider
+        hasn't finished. After a failure, the action must raise Refused, and find must return
+        Found(record, status="refused").
 
         timeout is the time limit for one call, in seconds. Set idempotent if the provider deduplicates by call.key, so
         that a worker may retry a call. Declare both in the server's configuration too, under kinds. The client
@@ -126,7 +145,7 @@ class Pawl:
                 raise Misconfigured(f"details= and result= for {kind} must be JSON types, such as a TypedDict")
 
         def register(perform: Function) -> Action:
-            handler = Handler(kind, perform, find, timeout, idempotent)
+            handler = Handler(kind, perform, find, timeout, idempotent, outcome)
             if self._handlers.setdefault(kind, handler) is not handler:
                 raise Misconfigured(f"an action of kind {kind} is already registered")
             return Action(self, handler)

@@ -1,14 +1,15 @@
-"""The types that an application's perform and find functions receive, return, and raise."""
+"""The types that an application's perform, find, and outcome functions receive, return, and raise."""
 
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass
-from typing import Any, Literal
+from typing import Any, Generic, Literal
 
 from ._clock import Stopwatch
 from ._errors import Invalid, Misconfigured
 from ._json import JSON
 from ._signature import read_signature
+from ._types import Value
 
 Function = Callable[..., Any]
 
@@ -29,8 +30,18 @@ class Call:
     """The ID that was passed to ask or once. In a worker, it is None if the server is older than 0.4."""
 
 
+@dataclass(frozen=True)
+class Done(Generic[Value]):
+    """Return this from an outcome function if the provider's record shows that the action succeeded."""
+
+    value: Value
+    """The action's result, usually the provider's ID. None leaves the outcome unknown."""
+
+
 class Refused(Exception):
     """Raise this from an action if the provider declined the call, and confirmed that nothing happened or will.
+
+    An outcome function returns it instead, and only for a record's own status, never for a failed lookup.
 
     Pawl records the message as the reason, so don't include secrets.
     """
@@ -48,6 +59,8 @@ class Pending(Exception):
 
     The status stays "unknown" until find or a webhook reports the outcome. With provider_id, the provider's own ID for
     the record, Pawl never calls the action again, and operators can see that ID.
+
+    An outcome function returns it instead of raising it.
     """
 
     def __init__(self, provider_id: str = "") -> None:
@@ -73,12 +86,23 @@ class Found:
 class Handler:
     """The functions and settings of one kind of action."""
 
-    def __init__(self, kind: str, perform: Function, find: Function | None, timeout: float, idempotent: bool) -> None:
+    def __init__(
+        self,
+        kind: str,
+        perform: Function,
+        find: Function | None,
+        timeout: float,
+        idempotent: bool,
+        outcome: Function | None = None,
+    ) -> None:
+        if outcome is not None and (not callable(outcome) or _is_async(outcome)):
+            raise Misconfigured(f"outcome= for {kind} must be a synchronous function of the provider's record")
         if not 0 < timeout < float("inf"):
             raise Misconfigured(f"timeout= for {kind} must be a positive number of seconds")
         self.kind = kind
         self.perform = perform
         self.find = find
+        self.outcome = outcome
         self.timeout = timeout
         self.idempotent = idempotent
         self.settings_checked = False

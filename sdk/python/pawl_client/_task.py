@@ -6,12 +6,13 @@ import json
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from ._caller import Caller, Invocation
 from ._clock import Stopwatch
 from ._errors import Invalid
-from ._handler import Call, Found, Handler, NotSent, Pending, Refused
-from ._json import JSON, copy_details, encode_result, sanitize_reason, to_serializable
+from ._handler import Call, Done, Found, Handler, NotSent, Pending, Refused
+from ._json import JSON, copy_details, encode_result, has_method, sanitize_reason, to_serializable
 from ._record import check_status, read_records
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
@@ -67,12 +68,46 @@ def _success_outcome(task: Task, value: object) -> JSON:
         return {"status": "succeeded"}
 
 
+def _interpret_record(caller: Caller, handler: Handler, task: Task, record: object) -> JSON:
+    """Returns what the action's outcome function declares for a record. Raises Invalid if it declares nothing."""
+    assert handler.outcome is not None
+    try:
+        declared = handler.outcome(record)
+    except Pending as pending:  # the outcome is unknown either way, and the ID prevents another call
+        declared = pending
+    except BaseException as error:
+        caller.session.log_handler_error("outcome raised", error, task.new_call(handler))
+        raise Invalid(f"outcome raised {type(error).__name__}; it must return Done, Refused, or Pending") from None
+    if result := _declared_outcome(task, declared):
+        return result
+    what = "Done(None)" if isinstance(declared, Done) else type(declared).__name__
+    raise Invalid(f"outcome returned {what}; it must return Done with a value, Refused, or Pending for this record")
+
+
+def _declared_outcome(task: Task, declared: object) -> JSON | None:
+    if isinstance(declared, Done) and declared.value is not None:
+        return _success_outcome(task, declared.value)
+    if isinstance(declared, Pending):
+        return _pending_outcome(declared.provider_id)
+    if isinstance(declared, Refused):
+        return outcome("failed", _error_reason(declared, "the provider refused the call"))
+    if isinstance(declared, NotSent):
+        return outcome("not_sent", _error_reason(declared, "the call didn't reach the provider"))
+    return None
+
+
+def _log_unknown(task: Task, reason: str) -> JSON:
+    log.warning("pawl: operation %s: %s", task.id, reason)
+    return outcome("unknown", reason)
+
+
 def _returned_outcome(handler: Handler, task: Task, value: object) -> JSON:
-    """Returns the outcome of an action that returned value."""
+    """Returns the outcome of an action that has no outcome function, and returned value."""
+    if isinstance(value, Done):
+        return _declared_outcome(task, value) or _log_unknown(task, "the function returned Done(None)")
     if isinstance(value, (Pending, Refused, NotSent)) or isinstance(value, Found) and value.status != "done":
         reason = f"the function returned {type(value).__name__}; it must raise Pending, Refused, or NotSent"
-        log.warning("pawl: operation %s: %s", task.id, reason)
-        return outcome("unknown", reason)
+        return _log_unknown(task, reason)
     success = _success_outcome(task, value)
     for record in read_records(value, success.get("result", ""), strict=False):
         try:
@@ -115,14 +150,15 @@ def perform(caller: Caller, handler: Handler, task: Task, on_start: Callable[[],
         or inspect.isawaitable(completion.value)
     ):
         error = TypeError("the function returned before it had run; it may lack an await")
-    if error is None:
+    if error is None and handler.outcome is None:
         return _returned_outcome(handler, task, completion.value)
-    if isinstance(error, Pending):
-        return _pending_outcome(error.provider_id)
-    if isinstance(error, Refused):
-        return outcome("failed", _error_reason(error, "the provider refused the call"))
-    if isinstance(error, NotSent):
-        return outcome("not_sent", _error_reason(error, "the call didn't reach the provider"))
+    if error is None:
+        try:
+            return _interpret_record(caller, handler, task, completion.value)
+        except Invalid as undeclared:
+            return _log_unknown(task, str(undeclared))
+    if declared := _declared_outcome(task, error):
+        return declared
     caller.session.log_handler_error(
         "the outcome is unknown, because the function raised", error, task.new_call(handler)
     )
@@ -159,11 +195,39 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
     if completion.error is not None:
         caller.session.log_handler_error("find raised", completion.error, task.new_call(handler))
         return Lookup(outcome("error", f"find raised {type(completion.error).__name__}"))
+    value = completion.value
+    is_record = value is not None and not (isinstance(value, Found) and value.status != "done")
     try:
-        return _parse_find_result(handler, task, completion.value)
+        if handler.outcome is not None and is_record:
+            return _interpret_lookup(caller, handler, task, value if isinstance(value, Found) else Found(value, value))
+        return _parse_find_result(handler, task, value)
     except Invalid as error:
         log.warning("pawl: operation %s: %s", task.id, error)
         return Lookup(outcome("error", str(error)))
+
+
+def _interpret_lookup(caller: Caller, handler: Handler, task: Task, found: Found) -> Lookup:
+    result = _interpret_record(caller, handler, task, found.value)
+    if result["status"] == "unknown":
+        return Lookup(result)
+    if result["status"] == "not_sent":
+        raise Invalid("outcome returned NotSent for a lookup, which says nothing about the action")
+    reported = _read_details(task, found.details)
+    if reported is None:
+        raise Invalid("what find returned lacks a field of the details, or isn't JSON; return Found(details, record)")
+    return Lookup(result, copy_details(reported))
+
+
+def _read_details(task: Task, record: Any) -> object:
+    """Returns the fields of record that the approved details have, or None if one is missing or isn't JSON."""
+    try:
+        if not hasattr(type(record), "__getitem__") and has_method(record, "to_dict"):
+            record = record.to_dict()
+        has_keys = hasattr(type(record), "__getitem__") and not isinstance(record, tuple)
+        fields = {name: record[name] if has_keys else getattr(record, name) for name in task.details}
+        return json.loads(json.dumps(fields, default=to_serializable))
+    except Exception:
+        return None
 
 
 def _parse_find_result(handler: Handler, task: Task, value: object) -> Lookup:
@@ -179,10 +243,7 @@ def _parse_find_result(handler: Handler, task: Task, value: object) -> Lookup:
         raise Invalid("find must return the provider's record as a dict, a Found, or None")
     if found.status == "unknown":
         return Lookup(_pending_outcome())
-    try:
-        reported = json.loads(json.dumps({name: found.details[name] for name in task.details}, default=to_serializable))
-    except Exception:
-        reported = None
+    reported = _read_details(task, found.details)
     if found.status == "refused":
         result = outcome("failed", str(found.reason) or "the provider refused the call")
     else:

@@ -10,7 +10,7 @@ from ._types import Details, Value
 if TYPE_CHECKING:
 
     @dataclass(frozen=True)
-    class Done(Result[Value | None]):
+    class IsDone(Result[Value | None]):
         status: Literal["done"]
         value: Value
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
             tenant: str | None = None,
             why: str = "",
             wait: float = 0,
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...
 
         async def ask_async(
             self,
@@ -41,28 +41,28 @@ if TYPE_CHECKING:
             tenant: str | None = None,
             why: str = "",
             wait: float = 0,
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...
 
         def once(
             self, id: str, details: Details, *, user: str | None = None, tenant: str | None = None, wait: float = 0
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...
 
         async def once_async(
             self, id: str, details: Details, *, user: str | None = None, tenant: str | None = None, wait: float = 0
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...
 
         def status(
             self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
-        ) -> Done[Value] | NotDone[Value] | None: ...
+        ) -> IsDone[Value] | NotDone[Value] | None: ...
 
         async def status_async(
             self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
-        ) -> Done[Value] | NotDone[Value] | None: ...
+        ) -> IsDone[Value] | NotDone[Value] | None: ...
 
         def withdraw(
             self, id: str, *, user: str | None, tenant: str | None = None, why: str = ""
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...
 
         async def withdraw_async(
             self, id: str, *, user: str | None, tenant: str | None = None, why: str = ""
-        ) -> Done[Value] | NotDone[Value]: ...
+        ) -> IsDone[Value] | NotDone[Value]: ...

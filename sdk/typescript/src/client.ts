@@ -1,7 +1,7 @@
 // The public API: the client, and the actions that are registered with it.
 
 import { Invalid, Misconfigured, toPublicError } from "./errors.js";
-import { defaultTimeoutMs, type Handler, Kind } from "./handler.js";
+import { defaultTimeoutMs, type Handler, Kind, type RecordHandler } from "./handler.js";
 import { Address, checkSettings } from "./http.js";
 import { copyDetails } from "./json.js";
 import type { SecureContextOptions } from "./node-types.js";
@@ -91,7 +91,10 @@ export class Pawl {
    * Registers the functions for one kind of action, such as "refund.create". Throws Misconfigured if the kind is
    * already registered or the handler is invalid.
    */
-  action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, Recorded<V>> {
+  action<D extends object, R, V>(name: string, handler: RecordHandler<D, R, V>): Action<D, Recorded<NonNullable<V>>>;
+  /** Registers an action without an outcome function. A value that perform or find returns counts as a success. */
+  action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, Recorded<V>>;
+  action<D extends object, V>(name: string, handler: object): Action<D, Recorded<V>> {
     if (this.#kinds.has(name)) throw new Misconfigured(`an action of kind ${name} is already registered`);
     const kind = new Kind(name, handler as Handler<unknown, unknown>);
     this.#kinds.set(name, kind);

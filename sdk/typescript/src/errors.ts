@@ -1,5 +1,6 @@
 // The public error classes, and Problem, the internal form of a failed HTTP request.
 
+import { brand } from "./brand.js";
 import type { Operation } from "./result.js";
 
 /** The base class of the client's errors. A plain PawlError means that the server had an internal error. */
@@ -31,6 +32,8 @@ export class NotAllowed extends PawlError {
 export class Misconfigured extends PawlError {
   override name = "Misconfigured";
 }
+
+brand({ Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable });
 
 /** A rejection with one of these reasons describes what the store has recorded for the request. */
 export const storedReasons = ["used", "revoked", "not_resolvable"];

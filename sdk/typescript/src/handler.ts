@@ -1,5 +1,6 @@
-// The types that an application's perform and find functions receive, return, and throw.
+// The types that an application's perform, find, and outcome functions receive, return, and throw.
 
+import { brand } from "./brand.js";
 import type { Stopwatch } from "./clock.js";
 import { Invalid, Misconfigured } from "./errors.js";
 import { failed, pending } from "./statuses.js";
@@ -20,7 +21,10 @@ export interface Call {
   readonly requestId?: string;
 }
 
-/** The functions and settings of one kind of action, with details of type D and a result of type V. */
+/**
+ * The functions and settings of one kind of action, with details of type D and a result of type V. A returned value
+ * counts as a success, so use a RecordHandler if the provider can return a failure.
+ */
 export interface Handler<D, V> {
   /**
    * Calls the provider once, and returns the result only if the action succeeded. It throws Refused or NotSent if
@@ -45,8 +49,35 @@ export interface Handler<D, V> {
 
 type Finding<D, V> = Found<V> | { [Field in keyof D]: unknown } | undefined | null;
 
+/** Like Handler, but perform and find return the provider's record, of type R, and outcome interprets it. */
+export interface RecordHandler<D, R, V> extends Pick<Handler<D, V>, "timeoutMs" | "idempotent"> {
+  /**
+   * Calls the provider once, and returns its record. It throws Refused or NotSent if nothing happened. After any other
+   * error, the outcome is unknown.
+   */
+  perform(call: Call, details: D): R | PromiseLike<R>;
+  /**
+   * Looks up call.key at the provider when an outcome is unknown. It returns the record, or undefined if the provider
+   * has no such call. If the record lacks a field of the details, it returns new Found(details, record).
+   */
+  find?(call: Call, details: D): FoundRecord<R> | PromiseLike<FoundRecord<R>>;
+  /** Declares what a record means. A missed branch, an error, or Done without a value leaves the outcome unknown. */
+  outcome(record: R): Declared<V> | Promise<Declared<V>>;
+}
+
+type FoundRecord<R> = Found<R> | R | undefined | null;
+type Declared<V> = Done<V> | Refused | Pending | NotSent | undefined;
+
+/** Return this from outcome if the provider's record shows that the action succeeded. */
+export class Done<V = unknown> {
+  /** @param value The action's result, usually the provider's ID. Null or undefined leaves the outcome unknown. */
+  constructor(readonly value: V) {}
+}
+
 /**
  * Throw this from perform if the provider declined the call, and confirmed that nothing happened or will.
+ *
+ * An outcome function returns it instead, and only for a record's own status, never for a failed lookup.
  *
  * Pawl records the message as the reason, so don't include secrets.
  */
@@ -68,6 +99,8 @@ export class NotSent extends Error {
  *
  * The status stays "unknown" until find or a webhook reports the outcome. With providerId, the provider's own ID for
  * the record, Pawl never calls perform again, and operators can see that ID.
+ *
+ * An outcome function returns it instead of throwing it.
  */
 export class Pending extends Error {
   override name = "Pending";
@@ -102,6 +135,8 @@ export class Found<V = unknown> {
   }
 }
 
+brand({ Done, Found, NotSent, Pending, Refused });
+
 export const defaultTimeoutMs = 10_000;
 
 /** Timers overflow after 24 days. */
@@ -117,8 +152,11 @@ export class Kind {
 
   constructor(
     readonly name: string,
-    readonly handler: Handler<unknown, unknown>,
+    readonly handler: Handler<unknown, unknown> & { outcome?(record: unknown): unknown },
   ) {
+    if (handler?.outcome !== undefined && typeof handler.outcome !== "function") {
+      throw new Misconfigured(`outcome for ${name} must be a function of the provider's record`);
+    }
     const functions = handler?.find === undefined ? [handler?.perform] : [handler.perform, handler.find];
     if (functions.some((f) => typeof f !== "function" || f.constructor.name.endsWith("GeneratorFunction"))) {
       throw new Misconfigured(`${name} needs an object whose perform and find are functions, not generators`);

@@ -5,7 +5,7 @@
 // with the same ID doesn't run the action twice.
 //
 //   const pawl = new Pawl();
-//   const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund });
+//   const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund, outcome });
 //   const result = await refund.ask("refund-17", { order: "17", amount: "250.00" }, { user: "alice" });
 //
 // Run at least one worker (Pawl.worker) to start actions that are approved later, and to recover from crashes.
@@ -15,7 +15,7 @@
 export type { Action, AskOptions, Options, RequestOptions, WithdrawOptions } from "./client.js";
 export { Pawl } from "./client.js";
 export { Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable } from "./errors.js";
-export type { Call, Handler } from "./handler.js";
-export { Found, NotSent, Pending, Refused } from "./handler.js";
+export type { Call, Handler, RecordHandler } from "./handler.js";
+export { Done, Found, NotSent, Pending, Refused } from "./handler.js";
 export type { Recorded } from "./recorded.js";
 export type { Reason, Result } from "./result.js";

@@ -2,7 +2,7 @@
 
 import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
-import { type Call, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
+import { type Call, Done, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
 import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
 import { checkStatus, readRecords } from "./record.js";
 import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
@@ -101,13 +101,50 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   }
 }
 
-/** Returns the outcome of a perform that returned value. */
+/** Returns what the action's outcome function declares for a record. Throws Invalid if it declares nothing. */
+async function interpretRecord(session: Session, kind: Kind, task: Task, record: unknown): Promise<Outcome> {
+  const completion = await invoke(kind, task, () => kind.handler.outcome?.(record));
+  if (completion.failed) {
+    const { error, call } = completion;
+    // The outcome is unknown either way, and the ID prevents another call.
+    if (error instanceof Pending) return pendingOutcome(error.providerId);
+    session.logHandlerError("outcome threw", error, call);
+    throw new Invalid(`outcome threw ${typeName(error)}; it must return Done, Refused, or Pending`);
+  }
+  const { value } = completion;
+  const declared = value instanceof Done ? doneOutcome(session, task, value) : errorOutcome(value);
+  if (declared) return declared;
+  const what = value instanceof Done ? "an empty Done" : typeName(value);
+  throw new Invalid(`outcome returned ${what}; it must return Done with a value, Refused, or Pending for this record`);
+}
+
+function doneOutcome(session: Session, task: Task, { value }: Done): Outcome | undefined {
+  return value === undefined || value === null ? undefined : successOutcome(session, task, value);
+}
+
+function errorOutcome(error: unknown): Outcome | undefined {
+  if (error instanceof Pending) return pendingOutcome(error.providerId);
+  if (error instanceof Refused) return outcome("failed", String(error.message) || "the provider refused the call");
+  if (error instanceof NotSent) {
+    return outcome("not_sent", String(error.message) || "the call didn't reach the provider");
+  }
+  return undefined;
+}
+
+function logUnknown(session: Session, task: Task, reason: string): Outcome {
+  session.warn(`operation ${task.id}: ${reason}`);
+  return outcome("unknown", reason);
+}
+
+/** Returns the outcome of an action that has no outcome function, and returned value. */
 function returnedOutcome(session: Session, kind: Kind, task: Task, value: unknown): Outcome {
+  if (value instanceof Done) {
+    return doneOutcome(session, task, value) ?? logUnknown(session, task, "the function returned an empty Done");
+  }
   const isError = [Pending, Refused, NotSent].some((type) => value instanceof type);
   if (isError || (value instanceof Found && value.status !== "done")) {
     const reason = `the function returned ${typeName(value)}; it must throw Pending, Refused, or NotSent`;
-    session.warn(`operation ${task.id}: ${reason}`);
-    return outcome("unknown", reason);
+    return logUnknown(session, task, reason);
   }
   const success = successOutcome(session, task, value);
   for (const record of readRecords(value, success.result ?? "", { strict: false })) {
@@ -132,13 +169,15 @@ function pendingOutcome(providerId?: unknown, reason = pendingPrefix): Outcome {
 /** Calls the provider immediately, and returns the outcome. The task must have a valid call permit. */
 export async function perform(session: Session, kind: Kind, task: Task): Promise<Outcome> {
   const completion = await invoke(kind, task, (call) => kind.handler.perform(call, task.terms.intent.details));
-  if (!completion.failed) return returnedOutcome(session, kind, task, completion.value);
-  const { error, call } = completion;
-  if (error instanceof Pending) return pendingOutcome(error.providerId);
-  if (error instanceof Refused) return outcome("failed", String(error.message) || "the provider refused the call");
-  if (error instanceof NotSent) {
-    return outcome("not_sent", String(error.message) || "the call didn't reach the provider");
+  if (!completion.failed) {
+    if (!kind.handler.outcome) return returnedOutcome(session, kind, task, completion.value);
+    return interpretRecord(session, kind, task, completion.value).catch((error) =>
+      logUnknown(session, task, error instanceof Invalid ? error.message : "what outcome returned can't be read"),
+    );
   }
+  const { error, call } = completion;
+  const declared = errorOutcome(error);
+  if (declared) return declared;
   session.logHandlerError("the outcome is unknown, because perform threw", error, call);
   return outcome("unknown", `the function threw ${typeName(error)}`);
 }
@@ -161,8 +200,12 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
     session.logHandlerError("find threw", completion.error, completion.call);
     return { outcome: outcome("error", `find threw ${typeName(completion.error)}`) };
   }
+  const { value } = completion;
+  if (value === undefined || value === null) return { outcome: { status: "absent" } };
   try {
-    return parseFindResult(session, kind, task, completion.value);
+    const found = value instanceof Found ? value : new Found(value, value);
+    if (kind.handler.outcome && found.status === "done") return await interpretLookup(session, kind, task, found);
+    return parseFindResult(session, kind, task, value);
   } catch (error) {
     const why = error instanceof Invalid ? error.message : "what find returned isn't JSON";
     session.warn(`operation ${task.id}: ${why}`);
@@ -170,16 +213,32 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
   }
 }
 
+async function interpretLookup(session: Session, kind: Kind, task: Task, found: Found): Promise<Lookup> {
+  const result = await interpretRecord(session, kind, task, found.value);
+  if (result.status === "unknown") return { outcome: result };
+  if (result.status === "not_sent") {
+    throw new Invalid("outcome returned NotSent for a lookup, which says nothing about the action");
+  }
+  const details = readDetails(task, found.details);
+  if (!details) throw new Invalid("what find returned lacks a field of the details; return new Found(details, record)");
+  return { outcome: result, details };
+}
+
+/** Returns the fields of record that the approved details have, or undefined if one is missing. */
+function readDetails(task: Task, record: object): Details | undefined {
+  const fields = Object.keys(task.terms.intent.details).map((name) => [name, (record as Details)[name]]);
+  const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
+  return Object.keys(details).length < fields.length ? undefined : details;
+}
+
 function parseFindResult(session: Session, kind: Kind, task: Task, value: unknown): Lookup {
-  if (value === undefined || value === null) return { outcome: { status: "absent" } };
   const isPlain = !(value instanceof Found) && isRecord(value) && Object.keys(value).length > 0;
   const found = isPlain ? new Found(value, value) : value;
   if (!(found instanceof Found) || !["done", "refused", "unknown"].includes(found.status)) {
     throw new Invalid("find must return the provider's record as an object, a Found, or undefined");
   }
   if (found.status === "unknown") return { outcome: pendingOutcome() };
-  const fields = Object.keys(task.terms.intent.details).map((name) => [name, (found.details as Details)[name]]);
-  const details = copyDetails(JSON.parse(stringify(Object.fromEntries(fields))));
+  const details = readDetails(task, found.details);
   const result =
     found.status === "refused"
       ? outcome("failed", String(found.reason) || "the provider refused the call")
@@ -189,9 +248,7 @@ function parseFindResult(session: Session, kind: Kind, task: Task, value: unknow
     checkStatus(session, kind, task.terms.intent.details, record);
   }
   // Checked last, because following this advice turns off the status check.
-  if (Object.keys(details).length < fields.length) {
-    throw new Invalid("what find returned lacks a field of the details; return a Found");
-  }
+  if (!details) throw new Invalid("what find returned lacks a field of the details; return a Found");
   return { outcome: result, details };
 }
 

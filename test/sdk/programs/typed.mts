@@ -1,12 +1,30 @@
 // languages_test.go compiles this program, but doesn't run it.
 
-import { type Action, Pawl, type Result } from "pawl-client";
+import { type Action, Done, Found, Pawl, Pending, Refused, type Result } from "pawl-client";
 
 const pawl = new Pawl();
 const { value } = await pawl.action("a", { perform: async () => ({ at: new Date(), cents: [1n] }) }).once("a", {});
 export const recorded: { at: string; cents: string[] } | undefined = value;
 // @ts-expect-error: a Date is recorded as a string
 value?.at.toISOString();
+
+type Payout = { id: string; status: string };
+declare function fetchPayout(key: string): Promise<Payout | undefined>;
+const payout = pawl.action("d", {
+  perform: async (call, { order }: { order: string }): Promise<Payout> => ({ id: call.key, status: order }),
+  find: async (call, details) => (details.order ? fetchPayout(call.key) : new Found({}, { id: "", status: "" })),
+  outcome({ id, status }) {
+    if (status === "paid") return new Done(id);
+    if (status === "failed") return new Refused(status);
+    if (status === "pending") return new Pending(id);
+  },
+});
+const paid = await payout.once("a", { order: "17" });
+export const payoutId: string = paid.status === "done" ? paid.value : "";
+// @ts-expect-error: the value is what Done holds, not the record
+paid.value?.status;
+// @ts-expect-error: outcome must wrap the result in Done
+pawl.action("e", { perform: () => "po_1", outcome: (id: string) => id });
 
 // The rest was valid in version 0.3, and must stay valid.
 interface Tree {

@@ -2,7 +2,7 @@
 
 from typing import TypedDict
 
-from pawl_client import Action, Call, Pawl, Result
+from pawl_client import Action, Call, Done, Pawl, Refused, Result
 
 pawl = Pawl()
 
@@ -33,8 +33,18 @@ if checked.status == "done":
 annotated: Action[Details, Refund | None] = refund
 general: Result[Refund | None] = checked
 
-# The rest was valid in version 0.3, and must stay valid.
+# This was valid in version 0.3, and must stay valid.
 untyped = pawl.action("b")(lambda call, order: order)
 registry: list[Action] = [untyped]
 result: Result = untyped.once("a", {"order": "17"})
 print(result.value["id"], Result("waiting", "text"), Call("key", 1, "alice", None, 1))
+
+
+def outcome(record: dict[str, str]) -> Done[str] | Refused | None:
+    return Done(record["id"]) if record["status"] == "paid" else None
+
+
+payout = pawl.action("c", outcome=outcome)(lambda call: {"id": "po_1"}).once("a", {})
+if payout.status == "done":
+    print(payout.value.upper())
+    print(payout.value["id"])  # type: ignore[index]

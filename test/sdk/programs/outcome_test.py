@@ -1,0 +1,106 @@
+"""Runs each provider response in responses.json through outcome, as outcome_test.cjs does."""
+
+import asyncio
+import contextlib
+import json
+import unittest
+import uuid
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest import mock
+
+import requests
+
+from pawl_client import Done, Found, Misconfigured, NotSent, Pawl, Pending, Refused
+from pawl_client._caller import Completion
+from pawl_client._handler import Handler
+from pawl_client._task import Lookup, look_up
+
+ROWS = json.loads(Path("responses.json").read_text())
+DETAILS = {"amount": 5}
+
+
+def interpret(provider: str, record: Any) -> object:
+    match provider:
+        case "resend" if record["error"] is None:
+            return Done(record["data"]["id"])
+        case "resend" if record["error"]["name"] == "validation_error":
+            return Refused("invalid")
+        case "http" if record.ok:
+            return Done(record.json().get("id"))
+        case "http" if record.status_code == 402:
+            return Refused("declined")
+        case "events":
+            return Refused("failed") if record["FailedEntryCount"] else Done(record["Entries"][0]["EventId"])
+        case "payout":
+            return {"paid": Done(record.id), "failed": Refused(), "in_transit": Pending(record.id)}.get(record.status)
+        case "declared":
+            return Done(record["id"])
+        case "unwrapped":
+            return record["id"]
+        case "raises":
+            raise Refused("a second request was declined")
+    return None
+
+
+def new_record(provider: str, fields: dict[str, Any]) -> object:
+    if provider == "http":
+        response = requests.Response()
+        response.status_code = fields["status"]
+        response._content = json.dumps(fields["body"]).encode()
+        return response
+    return SimpleNamespace(**fields) if provider == "payout" else fields
+
+
+def run_find(value: object, outcome: Any) -> Lookup:
+    handler = Handler("refund.create", lambda call: None, lambda call: None, 1, False, outcome)
+    return look_up(mock.Mock(run=lambda *_: Completion(value)), handler, mock.Mock(details=DETAILS))
+
+
+class Tests(unittest.TestCase):
+    def test_responses(self) -> None:
+        for provider, fields, want in ROWS:
+            for check in (self.check_action, self.check_find):
+                logs = self.assertLogs("pawl") if want == "unknown" else contextlib.nullcontext()
+                with self.subTest(provider, fields=fields), logs:
+                    check(provider, fields, want)
+
+    def check_action(self, provider: str, fields: dict[str, Any], want: str) -> None:
+        with contextlib.closing(Pawl()) as pawl:
+            register = pawl.action("python.outcome", outcome=lambda record: interpret(provider, record))
+            action = register(lambda call: new_record(provider, fields))
+            result = action.once(str(uuid.uuid4()), {}, user="alice")
+        self.assertEqual("pending" if "pending at the provider" in result.text else result.status, want)
+        self.assertEqual(result.value, "id_1" if want == "done" else None)
+
+    def check_find(self, provider: str, fields: dict[str, Any], want: str) -> None:
+        def outcome(record: object) -> object:
+            return interpret(provider, record)
+
+        status = {"done": "succeeded", "refused": "failed", "pending": "unknown", "unknown": "error"}[want]
+        theirs = {"amount": 6}
+        values: list[object] = [Found(theirs, new_record(provider, fields))]
+        if provider != "http":
+            values.append(new_record(provider, fields | theirs))
+        for value in values:
+            lookup = run_find(value, outcome)
+            self.assertEqual((lookup.status, lookup.details), (status, theirs if want in ("done", "refused") else None))
+        without_details = run_find(new_record(provider, fields), outcome)
+        self.assertEqual(without_details.status, "unknown" if want == "pending" else "error")
+
+    def test_lookups_that_bypass_outcome(self) -> None:
+        self.assertEqual(run_find(None, Done).status, "absent")
+        self.assertEqual(run_find(Found(DETAILS, 1, status="refused"), Done).status, "failed")
+        self.assertEqual(run_find(Found(DETAILS, 1, status="unknown"), Done).status, "unknown")
+
+    def test_lookup_never_proves_that_nothing_was_sent(self) -> None:
+        self.assertEqual(run_find(DETAILS, NotSent).status, "error")
+
+    def test_outcome_must_be_synchronous(self) -> None:
+        for outcome in ("paid", asyncio.sleep):
+            with self.assertRaises(Misconfigured):
+                Pawl().action("a", outcome=outcome)(lambda call: 1)
+
+
+unittest.main()
