@@ -66,7 +66,7 @@ func TestClientsRunActionsAtMostOnce(t *testing.T) {
 	kinds := kindsOfLanguageTests()
 	var subtests []func()
 	add := func(name string, k kindConfig, test func(t *testing.T, kind string)) {
-		kind := fmt.Sprintf("refund.k%d", len(subtests))
+		kind := fmt.Sprintf("k%d.refund", len(subtests))
 		kinds[kind] = k
 		kinds[kind+otherKindSuffix] = k
 		subtests = append(subtests, func() { t.Run(name, func(t *testing.T) { r.throttle.await(); test(t, kind) }) })

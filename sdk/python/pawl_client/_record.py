@@ -1,4 +1,7 @@
-"""Detects a provider's record that a function returned as a success, although its status says otherwise."""
+"""Detects an unsuccessful refund that an action without an outcome function returned as a success.
+
+These rules exist only for compatibility, and are frozen. Don't add a word or a shape: applications use outcome instead.
+"""
 
 import re
 from collections.abc import Mapping
@@ -17,39 +20,35 @@ GOALS = {
 FAILED = (*GOALS, "failed", "failure", "error")
 PENDING = ("pending", "processing", "in_progress", "queued", "requires_action", "unknown")
 UNREADABLE = "(unreadable)"
+ADVICE = "declare what each status means with the action's outcome= option"
+REFUND_WORDS = {"refund", "refunds"}
 # Kinds that only concern a refund, such as refund.notify and refund_request.create.
 ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")
 
 
 def check_status(handler: Handler, details: JSON, record: JSON) -> None:
-    """Raises Invalid if record, from read_records, is a refund that has failed, is pending, or is unreadable.
+    """Raises Invalid if record may be a failed or unreadable refund, or certainly is a pending one.
 
-    For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
+    Otherwise, such a status can be the goal, as when a message is queued. It causes one warning.
     """
-    words = set(re.split(r"[._-]", handler.kind))
-    is_refund_kind = words & {"refund", "refunds"} and not ABOUT_REFUND.search(handler.kind)
+    in_order = [word for word in re.split(r"[._-]", handler.kind) if word != "create"]
+    words = set(in_order)
+    is_refund_kind = words & REFUND_WORDS and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
     outer, nested = _status_of(record), _status_of(record.get("refund", {}))
     status = (nested or outer) if is_refund else (outer or nested)
     if is_refund and status == UNREADABLE:
-        raise Invalid("the refund's status can't be read; check it in find, and return a Found with that outcome")
+        raise Invalid(f"the refund's status can't be read; {ADVICE}")
     is_goal = status == _status_of(details) or words.intersection(GOALS.get(status, ()))
     if status not in FAILED + PENDING or is_goal:
         return
-    fix = (
-        "raise Pending(its ID)"
-        if status in PENDING
-        else 'raise Refused in the action, and return Found(record, status="refused") from find'
-    )
-    if is_refund and record.get("refund") and not nested:
-        fix = "that status may belong to the enclosing record, so include the status in its refund field"
-    if is_refund:  # the server accepts the provider's ID only if the message starts with these words
-        raise Invalid(f"the refund has the status {status}, so it isn't a success; {fix}")
+    is_certain = nested or _text(record, "object") == "refund" or is_refund_kind and in_order[-1] in REFUND_WORDS
+    if is_refund and (is_certain or status in FAILED):
+        # The server accepts the provider's ID only if the message starts with these words.
+        raise Invalid(f"the refund has the status {status}, so it isn't a success; {ADVICE}")
     if status not in handler.warned_statuses:
         handler.warned_statuses.add(status)
-        log.warning(
-            "pawl: a record of %s counts as done with the status %s; if it isn't, %s", handler.kind, status, fix
-        )
+        log.warning("pawl: a record of %s counts as done with the status %s; %s", handler.kind, status, ADVICE)
 
 
 def read_records(value: object, encoded: str, *, strict: bool) -> list[JSON]:

@@ -1,4 +1,6 @@
-// Detects a provider's record that a function returned as a success, although its status says otherwise.
+// Detects an unsuccessful refund that an action without an outcome function returned as a success.
+//
+// These rules exist only for compatibility, and are frozen. Don't add a word or a shape: applications use outcome.
 
 import { Invalid } from "./errors.js";
 import { Found, type Kind } from "./handler.js";
@@ -8,42 +10,43 @@ import type { Session } from "./session.js";
 import { canceled, declined, failed, pending } from "./statuses.js";
 
 const unreadable = "(unreadable)";
+const advice = "declare what each status means with the action's outcome option";
+const refundWords = ["refund", "refunds"];
 // Kinds that only concern a refund, such as refund.notify and refund_request.create.
 const aboutRefund = /notif|email|message|receipt|report|review|refunds?[_-]request/;
 
 type ProviderRecord = Details & { refund?: Details };
 
 /**
- * Throws Invalid if record, from readRecords, is a refund that has failed, is pending, or is unreadable.
+ * Throws Invalid if record may be a failed or unreadable refund, or certainly is a pending one.
  *
- * For other kinds of action, such a status can be the goal, as when a subscription is canceled. It causes one warning.
+ * Otherwise, such a status can be the goal, as when a message is queued. It causes one warning.
  */
 export function checkStatus(session: Session, kind: Kind, details: Details, record: ProviderRecord): void {
-  const kindHas = (...words: string[]) => kind.name.split(/[._-]/).some((word) => words.includes(word));
-  const isRefundKind = kindHas("refund", "refunds") && !aboutRefund.test(kind.name);
+  const words = kind.name.split(/[._-]/).filter((word) => word !== "create");
+  const kindHas = (...wanted: string[]) => words.some((word) => wanted.includes(word));
+  const isRefundKind = kindHas(...refundWords) && !aboutRefund.test(kind.name);
   const isRefund = isRefundKind || [text(record.object), text(record.type)].includes("refund");
   const outer = statusOf(record);
   const nested = statusOf(record.refund ?? {});
   const status = isRefund ? nested || outer : outer || nested;
   if (isRefund && status === unreadable) {
-    throw new Invalid("the refund's status can't be read; check it in find, and return a Found with that outcome");
+    throw new Invalid(`the refund's status can't be read; ${advice}`);
   }
   const isGoal =
     status === statusOf(details) ||
     (canceled.includes(status) && kindHas("cancel", "void")) ||
     (declined.includes(status) && kindHas("decline", "deny", "refuse", "reject"));
   if (![...failed, ...pending].includes(status) || isGoal) return;
-  let fix = pending.includes(status)
-    ? "throw new Pending(its ID)"
-    : 'throw Refused in perform, and return new Found(record, undefined, { status: "refused" }) from find';
-  if (isRefund && Object.keys(record.refund ?? {}).length > 0 && !nested) {
-    fix = "that status may belong to the enclosing record, so include the status in its refund field";
+  const endsInRefund = isRefundKind && refundWords.includes(words[words.length - 1]);
+  const isCertain = nested !== "" || text(record.object) === "refund" || endsInRefund;
+  if (isRefund && (isCertain || failed.includes(status))) {
+    // The server accepts the provider's ID only if the message starts with these words.
+    throw new Invalid(`the refund has the status ${status}, so it isn't a success; ${advice}`);
   }
-  // The server accepts the provider's ID only if the message starts with these words.
-  if (isRefund) throw new Invalid(`the refund has the status ${status}, so it isn't a success; ${fix}`);
   if (!kind.warnedStatuses.has(status)) {
     kind.warnedStatuses.add(status);
-    session.warn(`a record of ${kind.name} counts as done with the status ${status}; if it isn't, ${fix}`);
+    session.warn(`a record of ${kind.name} counts as done with the status ${status}; ${advice}`);
   }
 }
 

@@ -221,8 +221,7 @@ test("only a refund's status is an error", () => {
     const warnings = [];
     const session = { warn: (text) => warnings.push(text) };
     const check = () => checkStatus(session, { name, warnedStatuses: new Set() }, {}, record);
-    if (want === "error") assert.throws(check, /throw (new Pending|Refused)/, name);
-    else if (want === "ambiguous") assert.throws(check, /enclosing record/, name);
+    if (want === "error") assert.throws(check, /outcome option/, name);
     else check();
     assert.equal(warnings.length, want === "warning" ? 1 : 0, name);
   }

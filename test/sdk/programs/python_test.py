@@ -413,8 +413,7 @@ called.wait()
             expectations = {
                 "done": self.assertNoLogs("pawl"),
                 "warning": self.assertLogs("pawl"),
-                "error": self.assertRaisesRegex(Invalid, "raise (Pending|Refused)"),
-                "ambiguous": self.assertRaisesRegex(Invalid, "enclosing record"),
+                "error": self.assertRaisesRegex(Invalid, "outcome= option"),
             }
             with self.subTest(kind=kind, record=record), expectations[want]:
                 check_status(handler, {}, record)
