@@ -245,6 +245,8 @@ func (h goHandler) Perform(_ context.Context, call pawl.Call[pawl.Intent]) (pawl
 		return pawl.NotSent(reply.Reason), nil
 	case "fail":
 		return pawl.Outcome{}, errors.New(reply.Reason)
+	case "pend":
+		return pawl.Pending(reply.Reason), nil
 	case "return no JSON":
 		return pawl.Succeeded(make(chan int)), nil
 	default:

@@ -11,7 +11,7 @@ from ._clock import Backoff
 from ._errors import Invalid, Problem
 from ._handler import Handler
 from ._json import JSON, agrees
-from ._result import NEVER_STARTED, PENDING, PROVIDER_ID
+from ._result import NEVER_STARTED, PENDING, PROVIDER_ID, was_released
 from ._session import log
 from ._shapes import is_operation, is_task
 from ._task import Task, look_up, observe, outcome, perform
@@ -147,7 +147,7 @@ class Owner:
             if not cause.is_temporary or late_permits == MAX_LATE_PERMITS:
                 return self._finish_without_permit(cause)
             if failed_requests > 1 and (
-                self._task.time_left() <= 0 or not self._wait_for_retry(cause, self._task.operation)
+                self._task.time_left() <= 0 or not self._wait_for_retry(cause, self._state_without_permit())
             ):
                 return self._finish_without_permit(cause)
             problem = self._request_permit("confirm")
@@ -198,7 +198,7 @@ class Owner:
             # If no permit is outstanding, the server recorded the failure when it rejected the request.
             return self._report(failure) if self._may_hold_permit else self._task.operation | failure
         if not self._may_hold_permit:
-            return self._task.operation
+            return self._state_without_permit()
         self.released_task = True
         return self._report(outcome("not_sent", "the store didn't permit the call in time"))
 
@@ -208,8 +208,8 @@ class Owner:
     def _report(self, result: JSON) -> JSON:
         """Reports an outcome to the server, and returns the operation's last known state.
 
-        A success, a failure, or "not_sent" exists only in this process's memory until the server saves it. The owner
-        therefore retries until Pawl accepts or rejects the report, or the client closes.
+        A success, a failure, "not_sent", or a pending action's ID exists only in this process's memory until the server
+        saves it. The owner therefore retries until Pawl accepts or rejects the report, or the client closes.
         """
         task = self._task
         path = f"/v1/tasks/{task.id}/report"
@@ -224,7 +224,7 @@ class Owner:
                 if problem.is_verdict:
                     return known
                 # Giving up is safe here, because recovery also treats the outcome as unknown when the lease expires.
-                if result["status"] in ("unknown", "needs_reconciliation"):
+                if result["status"] in ("unknown", "needs_reconciliation") and PROVIDER_ID not in result["reason"]:
                     return known
                 if is_last_round:
                     return known
@@ -237,13 +237,13 @@ class Owner:
                 return operation
 
     def _unsaved_state(self, result: JSON) -> JSON:
-        """Returns the state to show the caller for an unsaved outcome. A failure isn't final until it is saved."""
+        """Returns the state to show for an unsaved outcome. Another owner may have run the action in the meantime."""
+        return self._task.operation | (result if result["status"] == "succeeded" else {"status": "unknown"})
+
+    def _state_without_permit(self) -> JSON:
+        """Returns the task's operation, except that an earlier owner's "not_sent" may no longer be true."""
         operation = self._task.operation
-        if result["status"] == "succeeded":
-            return operation | result
-        if result["status"] == "not_sent" and not self._maybe_called:
-            return operation | {"status": "admitted", "reason": result["reason"]}
-        return operation | {"status": "unknown"}
+        return operation | {"status": "unknown"} if was_released(operation) else operation
 
     def _wait_for_retry(self, problem: Problem, known: JSON) -> bool:
         """Calls on_delay, and sleeps until the next attempt is due. Returns False if the client is closing."""

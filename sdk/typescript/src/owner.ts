@@ -6,7 +6,14 @@ import { Backoff } from "./clock.js";
 import { asProblem, Problem } from "./errors.js";
 import type { Kind } from "./handler.js";
 import { agrees } from "./json.js";
-import { neverStarted, type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
+import {
+  neverStarted,
+  type Operation,
+  type Outcome,
+  pendingPrefix,
+  providerIdSeparator,
+  wasReleased,
+} from "./result.js";
 import type { Session } from "./session.js";
 import { isOperation, isTask } from "./shapes.js";
 import { lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
@@ -148,7 +155,7 @@ export class Owner {
       if (!cause.isTemporary || latePermits === maxLatePermits) return this.#finishWithoutPermit(cause);
       if (
         failedRequests > 1 &&
-        (this.#task.timeLeftMs() <= 0 || !(await this.#waitForRetry(cause, this.#task.operation)))
+        (this.#task.timeLeftMs() <= 0 || !(await this.#waitForRetry(cause, this.#stateWithoutPermit())))
       ) {
         return this.#finishWithoutPermit(cause);
       }
@@ -209,7 +216,7 @@ export class Owner {
       // If no permit is outstanding, the server recorded the failure when it rejected the request.
       return this.#mayHoldPermit ? this.#report(failure) : { ...this.#task.operation, ...failure };
     }
-    if (!this.#mayHoldPermit) return this.#task.operation;
+    if (!this.#mayHoldPermit) return this.#stateWithoutPermit();
     this.releasedTask = true;
     return this.#report(outcome("not_sent", "the store didn't permit the call in time"));
   }
@@ -221,8 +228,8 @@ export class Owner {
   /**
    * Reports an outcome to the server, and returns the operation's last known state.
    *
-   * A success, a failure, or "not_sent" exists only in this process's memory until the server saves it. The owner
-   * therefore retries until Pawl accepts or rejects the report, or the client closes.
+   * A success, a failure, "not_sent", or a pending action's ID exists only in this process's memory until the server
+   * saves it. The owner therefore retries until Pawl accepts or rejects the report, or the client closes.
    */
   async #report(result: Outcome): Promise<Operation> {
     const { id, terms } = this.#task;
@@ -240,8 +247,9 @@ export class Owner {
         this.#session.warn(`operation ${id}: couldn't save the outcome ${result.status}: ${problem.message}`);
         const known = this.#unsavedState(result);
         if (problem.isVerdict) return known;
+        const hasProviderId = result.reason?.includes(providerIdSeparator);
         // Giving up is safe here, because recovery also treats the outcome as unknown when the lease expires.
-        if (["unknown", "needs_reconciliation"].includes(result.status)) return known;
+        if (["unknown", "needs_reconciliation"].includes(result.status) && !hasProviderId) return known;
         if (isLastRound) return known;
         // If the client closes during this backoff, the report gets one more round of attempts.
         await this.#waitForRetry(problem, known);
@@ -249,12 +257,17 @@ export class Owner {
     }
   }
 
-  /** Returns the state to show the caller for an unsaved outcome. A failure isn't final until it is saved. */
+  /** Returns the state to show for an unsaved outcome. Another owner may have run the action in the meantime. */
   #unsavedState(result: Outcome): Operation {
     const { operation } = this.#task;
     if (result.status === "succeeded") return { ...operation, ...result };
-    if (result.status === "not_sent" && !this.#maybeCalled) return { ...operation, ...result, status: "admitted" };
     return { ...operation, status: "unknown" };
+  }
+
+  /** Returns the task's operation, except that an earlier owner's "not_sent" may no longer be true. */
+  #stateWithoutPermit(): Operation {
+    const { operation } = this.#task;
+    return wasReleased(operation) ? { ...operation, status: "unknown" } : operation;
   }
 
   /** Calls onDelay, and sleeps until the next attempt is due. Returns false if the client is closing. */
