@@ -155,12 +155,12 @@ def _reject_constant(name: str) -> NoReturn:
     raise ValueError("JSON has no such number")
 
 
-_ENCODER = json.JSONEncoder(default=to_serializable, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+_ENCODER = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"))
 _DECODER = json.JSONDecoder(parse_constant=_reject_constant)
 
 
 def encode_result(value: object) -> str:
-    """Encodes a function's return value as the text that the server records.
+    """Encodes a value from convert_result as the text that the server records.
 
     A printable string is stored as is, unless decode_result would parse it as JSON. A result over 64 KiB is replaced
     with its size and hash.

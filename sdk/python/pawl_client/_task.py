@@ -10,6 +10,7 @@ from typing import Any
 
 from ._caller import Caller, Invocation
 from ._clock import Stopwatch
+from ._convert import convert_result
 from ._errors import Invalid
 from ._handler import Call, Done, Found, Handler, NotSent, Pending, Refused
 from ._json import JSON, copy_details, encode_result, has_method, sanitize_reason, to_serializable
@@ -60,7 +61,12 @@ def outcome(status: str, reason: str) -> JSON:
 
 
 def _success_outcome(task: Task, value: object) -> JSON:
-    """Returns a successful outcome. A result that can't be encoded is dropped, because the action still happened."""
+    """Returns a successful outcome. What can't be encoded is dropped, because the action still happened."""
+    omitted: set[str] = set()
+    value = convert_result(value, omitted)
+    if omitted:
+        types = ", ".join(sorted(omitted))
+        log.warning("pawl: operation %s: its result has null for values that aren't JSON, of type %s", task.id, types)
     try:
         return {"status": "succeeded", "result": encode_result(value)}
     except Exception:

@@ -150,6 +150,21 @@ export function encodeResult(value: unknown): string {
   return JSON.stringify({ size, sha256: crypto.createHash("sha256").update(text).digest("hex") });
 }
 
+/**
+ * Returns the own fields of a result that JSON can't hold, with null for each that isn't a primitive. Such a result is
+ * often an HTTP client's circular response, whose nested objects contain the request's credentials.
+ */
+export function simpleFields(value: unknown): Details | undefined {
+  try {
+    if (!isRecord(value) || "toJSON" in value) return undefined; // toJSON may be there to hide some fields
+    const fields = Object.entries(Object.getOwnPropertyDescriptors(value)).filter(([, field]) => field.enumerable);
+    const isSimple = (item: unknown) => ["string", "number", "boolean", "bigint"].includes(typeof item);
+    return Object.fromEntries(fields.map(([name, field]) => [name, isSimple(field.value) ? field.value : null]));
+  } catch {
+    return undefined; // a proxy can throw
+  }
+}
+
 function escapeCharacter(character: string): string {
   return character.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -3,7 +3,16 @@
 import type { Stopwatch } from "./clock.js";
 import { Invalid } from "./errors.js";
 import { type Call, Done, Found, type Kind, NotSent, Pending, Refused } from "./handler.js";
-import { copyDetails, type Details, encodeResult, isRecord, sanitizeReason, stringify, typeName } from "./json.js";
+import {
+  copyDetails,
+  type Details,
+  encodeResult,
+  isRecord,
+  sanitizeReason,
+  simpleFields,
+  stringify,
+  typeName,
+} from "./json.js";
 import { checkStatus, readRecords } from "./record.js";
 import { type Operation, type Outcome, pendingPrefix, providerIdSeparator } from "./result.js";
 import type { Session } from "./session.js";
@@ -91,13 +100,15 @@ async function invoke(kind: Kind, task: Task, f: (call: Call) => unknown): Promi
   }
 }
 
-/** Returns a successful outcome. A result that can't be encoded is dropped, because the action still happened. */
+/** Returns a successful outcome. What can't be encoded is dropped, because the action still happened. */
 function successOutcome(session: Session, task: Task, value: unknown): Outcome {
   try {
     return { status: "succeeded", result: encodeResult(value) };
   } catch {
-    session.warn(`operation ${task.id}: its result wasn't saved because it isn't JSON`);
-    return { status: "succeeded" };
+    session.warn(
+      `operation ${task.id}: its result, of type ${typeName(value)}, isn't JSON; only simple fields are saved`,
+    );
+    return { status: "succeeded", result: encodeResult(simpleFields(value)) };
   }
 }
 

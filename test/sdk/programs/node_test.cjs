@@ -123,6 +123,13 @@ test("results of common types", async (t) => {
   }
 });
 
+test("a circular result keeps its ID, but no nested credentials", async (t) => {
+  const response = { id: "re_1", config: { authorization: "secret" } };
+  response.request = { response };
+  const result = await action(t, () => response, { logger: { warn() {} } }).once(randomUUID(), {}, alice);
+  assert.deepEqual(result.value, { id: "re_1", config: null, request: null });
+});
+
 test("only onError gets what was thrown, even if it throws too", async (t) => {
   const thrown = [new Error("secret\n    at secret"), "secret", null, Object.create(null)];
   const told = [];

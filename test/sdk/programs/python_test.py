@@ -293,6 +293,26 @@ called.wait()
             result = once(action, i=i)
             self.assertEqual((result.status, result.value), ("done", value))
 
+    def test_odd_value_does_not_erase_the_result(self) -> None:
+        cycle: list[object] = []
+        cycle.append(cycle)
+        model = dataclasses.make_dataclass("Model", ["id", "lock"])
+        rows = [
+            (b"%PDF", "JVBERg=="),
+            ({2, 1}, [1, 2]),
+            (Enum("Status", {"PAID": "paid"}).PAID, "paid"),
+            (datetime.timedelta(minutes=1), 60),
+            (SimpleNamespace(id=1), {"id": 1}),
+            ({Decimal(1): 1, (1, 2): 2, None: 3}, {"1": 1, "[1, 2]": 2, "null": 3}),
+            (model(1, threading.Lock()), {"id": 1, "lock": None}),
+            (float("inf"), None),
+            (cycle, [None]),
+        ]
+        with self.assertLogs("pawl") as logs:
+            result = once(self.action(lambda call: {"id": "re_1", "odd": [given for given, _ in rows]}))
+        self.assertEqual(result.value, {"id": "re_1", "odd": [recorded for _, recorded in rows]})
+        self.assertIn("of type float, list, lock", str(logs.output))
+
     def test_result_with_to_dict_is_recorded(self) -> None:
         card = SimpleNamespace(to_dict=lambda: {"last4": "4242"})
         action = self.action(lambda call: SimpleNamespace(to_dict=lambda: {"cards": [card]}))
@@ -527,7 +547,7 @@ called.wait()
             {"status": OSError, "refund": {"status": "succeeded"}},
             {"refund": type("Attributes", (), {"__getattr__": {}.__getitem__})()},
             {"refund": type("Attributes", (), {"__getattr__": {}.get})()},
-            {"refund": SimpleNamespace(id="re_1")},
+            {"refund": type("Refund", (), {"id": "re_1"})()},
         ):
             with self.subTest(str(fields)), self.assertLogs("pawl"):
                 self.assertEqual(parse_found("refund.create", Lazy(fields, amount=5)).status, "succeeded")
