@@ -7,7 +7,8 @@ import enum
 import ipaddress
 import math
 from collections import UserList, deque
-from collections.abc import Mapping, Set, ValuesView
+from collections.abc import Mapping, ValuesView
+from collections.abc import Set as AbstractSet
 from fractions import Fraction
 from pathlib import PurePath
 from types import SimpleNamespace
@@ -58,7 +59,7 @@ def _simplify(value: Any) -> object:
         return value.total_seconds()
     if isinstance(value, (PurePath, Fraction, *_ADDRESSES)):
         return str(value)
-    if isinstance(value, Set):  # in a fixed order, because two reports of one result must be equal
+    if isinstance(value, AbstractSet):  # in a fixed order, because two reports of one result must be equal
         return sorted(value, key=repr)
     if isinstance(value, deque | UserList | ValuesView):
         return list(value)

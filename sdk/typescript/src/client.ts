@@ -91,8 +91,10 @@ export class Pawl {
    * Registers the functions for one kind of action, such as "refund.create". Throws Misconfigured if the kind is
    * already registered or the handler is invalid.
    */
+  action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, Recorded<V>>;
+  /** Registers an action whose outcome function interprets the provider's records. */
   action<D extends object, R, V>(name: string, handler: RecordHandler<D, R, V>): Action<D, Recorded<NonNullable<V>>>;
-  /** Registers an action without an outcome function. A value that perform or find returns counts as a success. */
+  /** This signature is repeated, because Parameters and ReturnType see only the last one. */
   action<D extends object, V>(name: string, handler: Handler<D, V>): Action<D, Recorded<V>>;
   action<D extends object, V>(name: string, handler: object): Action<D, Recorded<V>> {
     if (this.#kinds.has(name)) throw new Misconfigured(`an action of kind ${name} is already registered`);

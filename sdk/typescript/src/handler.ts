@@ -45,6 +45,8 @@ export interface Handler<D, V> {
    * idempotency support in the server's configuration too, under kinds.
    */
   idempotent?: boolean;
+  /** Only a RecordHandler has this function. */
+  outcome?: undefined;
 }
 
 type Finding<D, V> = Found<V> | { [Field in keyof D]: unknown } | undefined | null;
@@ -152,7 +154,7 @@ export class Kind {
 
   constructor(
     readonly name: string,
-    readonly handler: Handler<unknown, unknown> & { outcome?(record: unknown): unknown },
+    readonly handler: Handler<unknown, unknown> | RecordHandler<unknown, unknown, unknown>,
   ) {
     if (handler?.outcome !== undefined && typeof handler.outcome !== "function") {
       throw new Misconfigured(`outcome for ${name} must be a function of the provider's record`);
