@@ -58,6 +58,7 @@ func TestUndecidedPrecheckIsRetryable(t *testing.T) { // [A16]
 	for name, check := range map[string]func(context.Context) error{
 		"unavailable":     func(context.Context) error { return fmt.Errorf("the ledger: %w", pawl.ErrUnavailable) },
 		"its own timeout": func(context.Context) error { return &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded} },
+		"joined":          func(context.Context) error { return errors.Join(pawl.ErrNotFound, pawl.ErrUnavailable) },
 		"panic":           func(context.Context) error { panic("a bug") },
 		"the gate's timeout": func(ctx context.Context) error {
 			<-ctx.Done()

@@ -48,5 +48,6 @@ func runPrechecks(ctx context.Context, h *handler, t *rules.Target, precheckStat
 func isInterruption(err error) bool {
 	var timeout interface{ Timeout() bool }
 	return errors.As(err, &timeout) && timeout.Timeout() ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || rules.IsTemporary(err)
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
+		errors.Is(err, driver.ErrUnavailable) || errors.Is(err, driver.ErrNotConfirmed)
 }
