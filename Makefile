@@ -123,7 +123,7 @@ DATABASE_PACKAGES := ./mongostore ./test/released ./approvals ./pgstore ./cmd/pa
 SLOWEST := ./console ./test/sdk ./test/sweep
 
 databases: compile ## the tests that make test didn't run, in the packages that use PostgreSQL and MongoDB most
-	$(TEST_REST) -p 3 -parallel 4 $(DATABASE_PACKAGES)
+	$(TEST_REST) -p 3 $(DATABASE_PACKAGES)
 
 libraries: ## ExecuteTx with database/sql, GORM, sqlx, bun, and sqlc
 	lint=$(LINT) && cd test/libraries && $$lint run
