@@ -186,7 +186,7 @@ func (c decisionFlags) confirm(ctx context.Context, list []approvals.Review, dec
 	} else {
 		display.Printf("\n%s these %d requests? Type yes: ", verb, len(list))
 	}
-	stop := context.AfterFunc(ctx, func() { os.Exit(exitInterrupted) }) // the read below can't be canceled
+	stop := context.AfterFunc(ctx, func() { exit(ctx, exitInterrupted) }) // the read below can't be canceled
 	defer stop()
 	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // accept input without a final newline
 	if !strings.EqualFold(strings.TrimSpace(line), "yes") {

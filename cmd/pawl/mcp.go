@@ -83,7 +83,7 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 // recorded.
 func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	signal.Reset(signals...)
+	defer stopDefaultHandler(ctx)
 	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signals = append(signals, syscall.SIGHUP)
 	}

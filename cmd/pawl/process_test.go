@@ -181,7 +181,8 @@ func TestSecondSignalForcesExit(t *testing.T) {
 		_ = c.Process.Signal(os.Interrupt)
 		select {
 		case <-ended:
-			if code := c.ProcessState.ExitCode(); code != exitInterrupted {
+			if code := c.ProcessState.ExitCode(); code != exitInterrupted &&
+				c.ProcessState.String() != "signal: interrupt" {
 				t.Errorf("exit code %d: %s", code, c.Stderr)
 			}
 			return

@@ -35,8 +35,10 @@ func (c *runCommand) Help() string {
 
   0      The action succeeded.
   119    The action didn't happen and never will. The grant stays used.
-  other  The outcome is unknown, as it is after a signal. An operator must
-         determine the outcome and record it with pawl resolve.
+  other  The outcome is unknown. An operator must determine it, and record it
+         with pawl resolve.
+
+After a signal or the timeout, the outcome is unknown even if the status is 0. A retry doesn't replay the command's output. With --key, Pawl compares only the kind and the details, not the command.
 
 Pawl passes the approved action in environment variables: PAWL_OPERATION (the operation ID, to use as an idempotency key), PAWL_KIND, PAWL_DETAILS (JSON), and one variable for each scalar field of the details, such as PAWL_DETAIL_version. The command can write its result or failure reason to the file $PAWL_RESULT.`
 }
@@ -47,6 +49,9 @@ const (
 	exitNothingHappened = 119
 	// killGracePeriod is the time between SIGTERM and SIGKILL.
 	killGracePeriod = 5 * time.Second
+	// signalDelay is how long a signal can take to reach this process's handler. Ctrl-C goes to the command too, which
+	// can exit first.
+	signalDelay = 20 * time.Millisecond
 	// settingsTimeout limits how long the optional check of the server's settings can delay a run.
 	settingsTimeout = 2 * time.Second
 )
@@ -113,9 +118,9 @@ func (c *runCommand) Run(ctx context.Context) error {
 		}
 		// From here on, forward signals to the command. main's handler would exit on the second signal, and lose the
 		// outcome.
-		signal.Reset(os.Interrupt, syscall.SIGTERM)
 		signals := make(chan os.Signal, 8)
 		signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+		stopDefaultHandler(ctx)
 		surviveBrokenPipe()
 		if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 			signal.Notify(signals, syscall.SIGHUP)

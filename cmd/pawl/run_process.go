@@ -1,11 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -32,11 +32,12 @@ type execution struct {
 	signals     <-chan os.Signal // signals that this process receives, to forward to the child
 	timeout     time.Duration
 	cannotStart bool // starting the child failed permanently, so a retry won't help
+	stopped     bool // the child was told to stop, so its status 0 can come from a cleanup handler
 }
 
-// runProcess runs the child process and returns the action's outcome. Exit status 0 is a success, and
-// exitNothingHappened is a failure. After any other exit, the outcome is unknown, because the child may have performed
-// part of the action. If the child doesn't start, the outcome is "not sent", which allows a retry.
+// runProcess runs the child process and returns the action's outcome. Exit status 0 is a success unless the child was
+// told to stop, and exitNothingHappened is a failure. After any other exit, the outcome is unknown, because the child
+// may have performed part of the action. If the child doesn't start, the outcome is "not sent", which allows a retry.
 func (x *execution) runProcess() rules.Outcome {
 	notSent := func(err error) rules.Outcome {
 		return rules.Outcome{Type: rules.OutcomeNotSent, Reason: "the command couldn't be started: " + err.Error()}
@@ -64,20 +65,50 @@ func (x *execution) runProcess() rules.Outcome {
 	}
 	defer tree.Close()
 	err = x.waitForExit(tree)
-	result, _ := os.ReadFile(file.Name()) // a command that deletes the file has no result
-	if line, found := bytes.CutSuffix(result, []byte("\n")); found {
-		result = bytes.TrimSuffix(line, []byte("\r"))
+	if err == nil && !x.stopped {
+		return rules.Outcome{Type: rules.OutcomeSucceeded, Result: readResultFile(file.Name(), rules.ReadResult)}
 	}
-	var exit *exec.ExitError
-	switch {
-	case err == nil:
-		return rules.Outcome{Type: rules.OutcomeSucceeded, Result: result}.Sanitize()
-	case errors.As(err, &exit) && exit.ExitCode() == exitNothingHappened:
-		return rules.Outcome{Type: rules.OutcomeFailed, Reason: string(result)}.Sanitize()
+	reason := string(readResultFile(file.Name(), func(r io.Reader) ([]byte, error) {
+		return io.ReadAll(io.LimitReader(r, rules.MaxResult))
+	}))
+	if c.ProcessState.ExitCode() == exitNothingHappened {
+		return rules.Outcome{Type: rules.OutcomeFailed, Reason: reason}.Sanitize()
 	}
-	return rules.Outcome{ // the zero Type is OutcomeUnknown
-		Reason: strings.TrimSuffix(fmt.Sprintf("the command ended with %v: %s", err, result), ": "),
-	}.Sanitize()
+	return rules.Outcome{Reason: strings.TrimSuffix(x.describeExit()+": "+reason, ": ")}.Sanitize() // unknown
+}
+
+func (x *execution) describeExit() string {
+	if x.stopped {
+		return fmt.Sprintf("the command ended with %v after it was told to stop", x.command.ProcessState)
+	}
+	return fmt.Sprintf("the command ended with %v", x.command.ProcessState)
+}
+
+// readResultFile passes the content of $PAWL_RESULT to read, without its final line ending. It returns nil if the file
+// can't be read, for example because the command deleted it.
+func readResultFile(path string, read func(io.Reader) ([]byte, error)) []byte {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = file.Close() }()
+	size := info.Size()
+	for _, ending := range []byte{'\n', '\r'} {
+		var last [1]byte
+		if _, err := file.ReadAt(last[:], size-1); err != nil || last[0] != ending {
+			break
+		}
+		size--
+	}
+	content, err := read(io.LimitReader(file, size))
+	if err != nil {
+		return nil
+	}
+	return content
 }
 
 // waitForExit forwards signals to the child and its descendants until the child exits. After the timeout, it sends
@@ -87,23 +118,28 @@ func (x *execution) waitForExit(tree *program.Tree) error {
 	go func() { ended <- x.command.Wait() }()
 	timeout := time.After(x.timeout)
 	var gracePeriod <-chan time.Time // nil until the timeout
-	interrupted := false
 	for {
 		select {
 		case err := <-ended:
-			if interrupted && gracePeriod == nil {
+			time.Sleep(signalDelay)
+			if len(x.signals) > 0 {
+				tree.Signal(<-x.signals)
+				x.stopped = true
+			}
+			if gracePeriod == nil {
 				gracePeriod = time.After(killGracePeriod)
 			}
-			if err != nil && gracePeriod != nil {
+			if x.stopped {
 				killSurvivors(tree, gracePeriod)
 			}
 			return err
 		case s := <-x.signals:
 			tree.Signal(s)
-			interrupted = true
+			x.stopped = true
 		case <-timeout:
 			display.Eprintf("pawl: the command took longer than --timeout %v, so Pawl stops it\n", x.timeout)
 			tree.Signal(syscall.SIGTERM)
+			x.stopped = true
 			gracePeriod = time.After(killGracePeriod)
 		case <-gracePeriod:
 			tree.Signal(os.Kill)
@@ -195,7 +231,7 @@ func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
 	case result.Uncalled != nil:
 		return result.Uncalled
 	case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
-		return unknownOutcomeError(x.task.ID, fmt.Sprintf("the command ended with %v, and", x.command.ProcessState))
+		return unknownOutcomeError(x.task.ID, x.describeExit()+", and")
 	case err != nil:
 		return x.unrecordedOutcomeError(out, err)
 	case x.cannotStart:

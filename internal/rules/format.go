@@ -34,8 +34,8 @@ const (
 )
 
 // summarizeLargeResult returns the JSON that is stored instead of a result larger than MaxResult.
-func summarizeLargeResult(result []byte) []byte {
-	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, len(result), sha256.Sum256(result))
+func summarizeLargeResult(size int64, hash [sha256.Size]byte) []byte {
+	return fmt.Appendf(nil, `{"size":%d,"sha256":"%x"}`, size, hash)
 }
 
 // VoidReason returns the Why field of the log entry that invalidates an approver's approval. This text is the only link

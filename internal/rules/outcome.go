@@ -1,7 +1,9 @@
 package rules
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -73,11 +75,22 @@ func (o Outcome) Sanitize() Outcome {
 		o.Result = []byte{}
 	}
 	if len(o.Result) > MaxResult {
-		o.Result = summarizeLargeResult(o.Result)
+		o.Result = summarizeLargeResult(int64(len(o.Result)), sha256.Sum256(o.Result))
 	}
 	o.Reason = strings.ReplaceAll(strings.ToValidUTF8(o.Reason, "�"), "\x00", "�")
 	o.Reason = truncateUTF8(o.Reason, MaxReason)
 	return o
+}
+
+// ReadResult returns what Sanitize would keep of the result in r, without holding an oversized one in memory.
+func ReadResult(r io.Reader) ([]byte, error) {
+	hash := sha256.New()
+	start, err := io.ReadAll(io.LimitReader(io.TeeReader(r, hash), MaxResult+1))
+	if err != nil || len(start) <= MaxResult {
+		return start, err
+	}
+	rest, err := io.Copy(hash, r)
+	return summarizeLargeResult(int64(len(start))+rest, [sha256.Size]byte(hash.Sum(nil))), err
 }
 
 // redactIfErased drops the provider's text if op is erased, so that a late outcome can't put it back in op's log.
