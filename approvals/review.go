@@ -93,7 +93,7 @@ type Review struct {
 	Can []string `json:"can,omitempty"`
 
 	// Agent is the name and version of the MCP client that first made a tool call, and Directory is the working
-	// directory of its proxy. Both are untrusted input from the requester, and can be empty.
+	// directory of its proxy, or of pawl run. Both are untrusted input from the requester, and can be empty.
 	Agent     string `json:"agent,omitempty"`
 	Directory string `json:"directory,omitempty"`
 	// ExitedAt is when the agent exited or disconnected while its tool call was pending. CanceledAt is then set too.

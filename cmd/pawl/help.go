@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -27,6 +28,17 @@ func (c *helpCommand) Run(k *kong.Kong) error {
 		return usageError(parsed.Error, parsed)
 	}
 	return parsed.PrintUsage(false)
+}
+
+// printHelp is kong's help with the synopsis of display.Usage.
+func printHelp(options kong.HelpOptions, parsed *kong.Context) error {
+	if command := parsed.Selected(); command != nil {
+		options.NoAppSummary = true
+		if _, err := fmt.Fprintf(parsed.Stdout, "Usage: pawl %s\n", display.Usage(command)); err != nil {
+			return err
+		}
+	}
+	return kong.DefaultHelpPrinter(options, parsed)
 }
 
 type versionCommand struct{}

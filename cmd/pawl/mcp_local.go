@@ -74,7 +74,7 @@ func (c *approvalsCommand) suggestNextSteps(ctx context.Context, b backend, page
 			break
 		}
 	}
-	display.NextSteps(unresolved, pending)
+	display.NextSteps(unresolved, pending, formatFlag("tenant", c.Tenant)+c.selection())
 }
 
 // startDesktopNotifier sets o.OnWaiting to show a desktop notification when a tool call requires approval.

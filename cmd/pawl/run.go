@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/internal/worker"
+	"github.com/pawl-go/pawl/timings"
 )
 
 type runCommand struct {
@@ -27,6 +28,8 @@ type runCommand struct {
 	askFlags
 	Timeout time.Duration `default:"10m" help:"How long the command may run before it gets SIGTERM. SIGKILL follows five seconds later. Windows terminates it immediately."`
 	Command []string      `arg:"" passthrough:"partial" help:"The command and its arguments."`
+
+	hasDerivedID bool // --ask has no --grant, so the request's ID comes from the command
 }
 
 // Help returns the long description that kong adds to --help.
@@ -52,8 +55,8 @@ const (
 	// signalDelay is how long a signal can take to reach this process's handler. Ctrl-C goes to the command too, which
 	// can exit first.
 	signalDelay = 20 * time.Millisecond
-	// settingsTimeout limits how long the optional check of the server's settings can delay a run.
-	settingsTimeout = 2 * time.Second
+	// optionalReadTimeout limits how long a read that the run can do without delays it.
+	optionalReadTimeout = 2 * time.Second
 )
 
 // Run runs the command at most once for its grant or idempotency key. It returns nil only if the action succeeded, now
@@ -101,7 +104,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 			if c.Ask && response.Operation.Status == pawl.StatusSucceeded {
 				defer display.Eprintf("pawl: to run it again as a separate action, pass a new ID with --grant\n")
 			}
-			return reportEarlierRun(newTaskView(response))
+			return c.reportEarlierRun(ctx, b, response.Operation.Operation)
 		}
 		if c.Ask {
 			err = rules.KeepUncertain(err) // [C2] the approved request can still run, so don't imply that it never will
@@ -125,7 +128,10 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 			signal.Notify(signals, syscall.SIGHUP)
 		}
-		x := execution{task: newTaskView(response), command: command, signals: signals, timeout: c.Timeout}
+		x := execution{
+			task: newTaskView(response), backend: c.backendFlags,
+			command: command, signals: signals, timeout: c.Timeout,
+		}
 		return x.perform(ctx, worker.Owner{Backend: b, Task: response})
 	})
 }
@@ -134,14 +140,14 @@ func (c *runCommand) Run(ctx context.Context) error {
 // the run is known to end in a way that no timeout can change. It passes if the server's settings can't be read, as on
 // an older server, because the call permit is checked too.
 //
-// It applies only to --ask. Other runs request no approval, and a rejection of their grant or key must keep its own
-// exit code.
+// It applies only to --ask and --key. An existing grant can't be checked in advance, and its rejection must keep its
+// own exit code.
 func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Request) error {
 	server, isRemote := b.(*remote.Client)
-	if !c.Ask || !isRemote { // a store uses this command's timeout
+	if !c.Ask && c.Key == "" || !isRemote { // a store uses this command's timeout
 		return nil
 	}
-	settingsCtx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	settingsCtx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	settings, err := server.KindSettings(settingsCtx, r.Intent.Kind)
 	if err != nil {
@@ -165,10 +171,13 @@ func (c *runCommand) checkServerTimeout(ctx context.Context, b backend, r api.Re
 }
 
 // expectsRejection reports whether the server is known to reject the approval request: its ID is invalid or belongs to
-// another action, or its kind has no rule.
+// another action, or its kind has no rule. For a key, it is a rule that causes a rejection.
 func (c *runCommand) expectsRejection(
 	ctx context.Context, b backend, requester *api.Caller, kind api.KindSettings,
 ) bool {
+	if c.Key != "" {
+		return kind.HasRule || spelling.DescribeNonNormalized(c.Key) != ""
+	}
 	review, err := b.Review(ctx, c.Grant, requester)
 	if err != nil {
 		return !kind.HasRule || spelling.DescribeNonNormalized(c.Grant) != ""
@@ -188,22 +197,42 @@ func surviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIP
 
 // reportEarlierRun reports the state of an operation that an earlier run created. It returns nil only if that run
 // succeeded.
-func reportEarlierRun(t taskView) error {
-	switch t.Status {
+func (c *runCommand) reportEarlierRun(ctx context.Context, b backend, op pawl.Operation) error {
+	started := op.CreatedAt.UTC().Format(time.RFC3339)
+	switch op.Status {
 	case pawl.StatusSucceeded:
-		display.Eprintf("pawl: an earlier run succeeded (operation %s), so the command didn't run again\n", t.ID)
+		display.Eprintf("pawl: an earlier run succeeded (operation %s, started at %s), so nothing ran now\n",
+			op.ID, started)
 	case pawl.StatusAdmitted:
-		if t.Reason != "" { // the earlier run reported "not sent"; a new call permit clears Reason
+		if op.Reason != "" { // the earlier run reported "not sent"; a new call permit clears Reason
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; "+
-				"retry the same command in a few seconds", t.ID)
+				"retry the same command in a few seconds", op.ID)
+		}
+		if time.Now().After(c.leaseEnd(ctx, b, op)) {
+			return c.unknownOutcomeError(op.ID, "an earlier run started at "+started+", reported nothing in time, and")
 		}
 		return driver.Errorf(driver.ErrPending,
 			"an earlier run may have started the command, and hasn't reported an outcome; "+
-				"if it is still running, wait with: pawl status %s --wait 10m; "+
 				"if it crashed, you can safely retry this command after its --timeout; "+
-				"if the command still doesn't run then, determine the outcome, and record it with pawl resolve", t.ID)
+				"if it is still running, wait with: pawl status %s --wait 10m%s", op.ID, c.callerFlags()+c.selection())
 	case pawl.StatusUnknown, pawl.StatusNeedsReconciliation:
-		return unknownOutcomeError(t.ID, "an earlier run ended, and")
+		return c.unknownOutcomeError(op.ID, "an earlier run ended, and")
 	}
-	return api.StatusError(t.Operation.Operation)
+	return api.StatusError(op)
+}
+
+// leaseEnd returns when the owner of op runs out of time. If the token can't read that, it assumes this run's timeout.
+// The result only selects advice: pawl resolve checks the lease itself.
+func (c *runCommand) leaseEnd(ctx context.Context, b backend, op pawl.Operation) time.Time {
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	defer cancel()
+	if history, err := b.History(ctx, op.ID); err == nil {
+		return history.Operation.LeaseUntil
+	}
+	return op.CreatedAt.Add(timings.Timings{CallTimeout: c.callTimeout}.Filled().ExecutionLease)
+}
+
+// callerFlags returns the flags that name this run's caller in a suggested command.
+func (c *runCommand) callerFlags() string {
+	return formatFlag("for", c.For) + formatFlag("tenant", c.Tenant)
 }

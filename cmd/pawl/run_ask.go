@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"math"
+	"net/url"
+	"os"
 	"slices"
 	"time"
 
@@ -17,7 +19,7 @@ import (
 
 // askFlags make pawl run request approval itself, instead of using an existing grant.
 type askFlags struct {
-	Ask  bool          `help:"Request approval for the command, and wait for the decision. --grant sets the request ID. Without --grant, identical commands count as one action, which runs only once. The default --kind is command.run."`
+	Ask  bool          `help:"Request approval for the command, and wait for the decision. Set the request ID with --grant, and include a commit or a version in it. Without --grant, identical commands count as one action, even in another directory or environment. The default --kind is command.run."`
 	Why  string        `help:"With --ask, the reason, which approvers see."`
 	Wait time.Duration `placeholder:"DURATION" help:"With --ask, how long to wait for a decision, such as 1h. The default is until the request expires."`
 }
@@ -25,12 +27,14 @@ type askFlags struct {
 // addCommandToIntent validates the --ask flags. With --ask, it adds the command line to the action's details, so that
 // the approval covers the exact arguments, and derives the default request ID from the result.
 func (c *runCommand) addCommandToIntent() error {
-	if !c.Ask && c.askFlags != (askFlags{}) || c.Ask && c.Key != "" {
-		return driver.Errorf(driver.ErrInvalid,
-			"--why and --wait need --ask, and --ask takes its request ID from --grant, not --key")
-	}
-	if !c.Ask {
+	switch {
+	case !c.Ask && c.askFlags != (askFlags{}):
+		return driver.Errorf(driver.ErrInvalid, "--why and --wait need --ask")
+	case !c.Ask:
 		return nil
+	case c.Key != "":
+		return driver.Errorf(driver.ErrInvalid,
+			"--key is for an action without approval; with --ask, replace it with%s", formatFlag("grant", c.Key))
 	}
 	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
 	var fields map[string]json.RawMessage
@@ -42,6 +46,7 @@ func (c *runCommand) addCommandToIntent() error {
 	details, _ := json.Marshal(fields)
 	intent, err = rules.NewIntent(intent.Kind, details)
 	c.Kind, c.Details = intent.Kind, intent.Details
+	c.hasDerivedID = c.Grant == ""
 	c.Grant = cmp.Or(c.Grant, commandRequestID(c.Kind, c.Details))
 	return err
 }
@@ -52,22 +57,84 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 	if !c.Ask {
 		return c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
 	}
-	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From}
-	review, err := b.Ask(ctx, body)
+	directory, _ := os.Getwd() // if this fails, approvers see no directory
+	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From, Directory: rules.ToolLabel(directory)}
+	waiting, err := c.submitRequest(ctx, b, &body)
 	if driver.ClassOf(err) != driver.ErrPending {
-		return err
+		return c.explainMissingRule(err, c.Kind)
 	}
 	id := c.Grant
 	if !display.IsSafeToPaste(id) { // prevent shell injection when the approver pastes the suggested command
-		id = review.OperationID
+		id = waiting.OperationID
 	}
-	display.Eprintf("pawl: waiting for approval; to give it, run: pawl approve %s\n", id)
+	display.Eprintf("pawl: waiting for approval; to give it, run: pawl approve %s%s\n",
+		id, formatFlag("tenant", c.Tenant)+c.selection())
+	c.printLink(waiting.Link)
 	if c.Wait < 0 {
 		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must not be negative", c.Wait))
 	}
 	body.Wait = cmp.Or(c.Wait, math.MaxInt64)
 	_, err = b.Ask(ctx, body)
+	if ctx.Err() != nil {
+		display.Eprintf("pawl: the request is still open; to withdraw it, run: pawl withdraw %s%s\n",
+			id, c.callerFlags()+formatFlag("identity-provider", c.IdentityProvider)+c.selection())
+	}
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved
+}
+
+// submitRequest requests approval without waiting. It removes the directory from body if the server rejects that field.
+func (c *runCommand) submitRequest(ctx context.Context, b backend, body *api.Ask) (api.Waiting, error) {
+	if c.hasDerivedID {
+		display.Warn("without --grant, the ID " + c.Grant + " covers only the kind, details, and arguments, " +
+			"so the same command elsewhere counts as this action; pass --grant with a commit or a version in it")
+	}
+	if err := c.checkDerivedID(ctx, b, *body); err != nil { // first, because submitting renews an expired request
+		return api.Waiting{}, err
+	}
+	waiting, err := b.Ask(ctx, *body)
+	if driver.ClassOf(err) == driver.ErrInvalid && body.Directory != "" { // a server before 1.1
+		body.Directory = ""
+		return b.Ask(ctx, *body)
+	}
+	if err != nil && driver.ClassOf(err) != driver.ErrPending {
+		return waiting, err
+	}
+	// Another job can have created the request since the first check.
+	return waiting, cmp.Or(rules.KeepUncertain(c.checkDerivedID(ctx, b, *body)), err)
+}
+
+// checkDerivedID returns ErrKeyReused if the request with a derived ID has both another directory and another reason.
+// One difference is normal, because a job can be retried on another runner, or with its attempt's number in --why.
+func (c *runCommand) checkDerivedID(ctx context.Context, b backend, ours api.Ask) error {
+	if !c.hasDerivedID {
+		return nil
+	}
+	stored, err := b.Review(ctx, ours.ID, ours.Caller)
+	switch {
+	case driver.ClassOf(err) == driver.ErrNotFound || rules.IsUnsupported(err):
+		return nil
+	case err != nil:
+		return err
+	case stored.Directory == "" || stored.Directory == ours.Directory || stored.Why == ours.Why:
+		return nil
+	}
+	return driver.Errorf(driver.ErrKeyReused,
+		"the same command was requested in %q with another --why, and that request has the status %s; "+
+			"this run started nothing; if it is the same action, add --grant %s; "+
+			"if it is another one, add --grant with a new ID", stored.Directory, stored.Status, ours.ID)
+}
+
+// printLink prints the address of the request's page, if the server has a console. link can be relative to the server.
+func (c *runCommand) printLink(link string) {
+	server, _ := c.serverURL() // withBackend has checked it
+	base, err := url.Parse(server)
+	if err != nil || link == "" {
+		return
+	}
+	base.User = nil
+	if page, err := base.Parse(link); err == nil {
+		display.Eprintf("pawl: or open %s\n", page.String())
+	}
 }
 
 // checkApprovedCommand rejects a grant whose approval request specifies a different command. id is the grant ID or the

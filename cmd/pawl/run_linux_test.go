@@ -3,15 +3,18 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"os/signal"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
-	t.Parallel()
+// attachTerminal gives c a new pseudo-terminal, and returns its keyboard.
+func attachTerminal(t *testing.T, c *exec.Cmd) *os.File {
 	open := func(path string) *os.File {
 		file, err := os.OpenFile(path, os.O_RDWR|unix.O_NOCTTY, 0)
 		if err != nil {
@@ -20,7 +23,8 @@ func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
 		t.Cleanup(func() { _ = file.Close() })
 		return file
 	}
-	ptyMaster := int(open("/dev/ptmx").Fd())
+	keyboard := open("/dev/ptmx")
+	ptyMaster := int(keyboard.Fd())
 	if err := unix.IoctlSetPointerInt(ptyMaster, unix.TIOCSPTLCK, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +32,46 @@ func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
 	c.Stdin = open(fmt.Sprint("/dev/pts/", number))
-	c.SysProcAttr.Setctty = true
+	c.SysProcAttr = &unix.SysProcAttr{Setsid: true, Setctty: true}
+	return keyboard
+}
+
+func TestCtrlCStopsTheCallingScript(t *testing.T) {
+	t.Parallel()
+	needtest.Programs(t, "bash")
+	// If the tests run in the background, SIGINT is ignored. A child inherits that, unless its parent has a handler.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	const deploy = `sh -c 'echo $0 >> ran; test $0 = production || { echo >> started; exec sleep 1000; }' $stage`
+	for name, step := range map[string]string{
+		"without pawl": deploy,
+		"running":      "pawl run --dev --for ci --kind deploy --key $stage -- " + deploy,
+		"waiting":      "echo $stage >> ran; pawl run --config pawl.yaml --ask --for ci --grant $stage --wait 30s -- true 2> started",
+	} {
+		dir := newStoreWithRule(t)
+		c := exec.CommandContext(t.Context(), "bash", "-c", "for stage in canary production; do "+step+"; done")
+		c.Dir, c.Env = dir, command(t, dir).Env
+		keyboard := attachTerminal(t, c)
+		startRun(t, c)
+		_, err := keyboard.WriteString("\x03")
+		must.Succeed(t, err)
+		exitCode(t, c)
+		if ran := must.Value(os.ReadFile(dir + "/ran")); string(ran) != "canary\n" {
+			t.Errorf("%s: these stages ran: %q", name, ran)
+		}
+		switch name {
+		case "running":
+			wantShell(t, dir, "pawl operations --dev", 0, "needs_reconciliation")
+		case "waiting":
+			wantShell(t, dir, suggestionIn(t, wantShell(t, dir, "cat started", 0, "still open"), "withdraw"), 0)
+		}
+	}
+}
+
+func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
+	t.Parallel()
+	c := runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
+	attachTerminal(t, c)
 	startRun(t, c)
 	if code := exitCode(t, c); code != 9 {
 		t.Errorf("exit code %d: %s", code, c.Stderr)

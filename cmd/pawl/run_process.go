@@ -28,6 +28,7 @@ import (
 // An execution runs the child process of pawl run, for an operation that this process owns. Start at perform.
 type execution struct {
 	task        taskView
+	backend     backendFlags // for suggested commands
 	command     *exec.Cmd
 	signals     <-chan os.Signal // signals that this process receives, to forward to the child
 	timeout     time.Duration
@@ -231,7 +232,7 @@ func (x *execution) perform(ctx context.Context, owner worker.Owner) error {
 	case result.Uncalled != nil:
 		return result.Uncalled
 	case out.Type == rules.OutcomeUnknown && (err == nil || driver.ClassOf(err) == driver.ErrNotOwner):
-		return unknownOutcomeError(x.task.ID, x.describeExit()+", and")
+		return x.backend.unknownOutcomeError(x.task.ID, x.describeExit()+", and")
 	case err != nil:
 		return x.unrecordedOutcomeError(out, err)
 	case x.cannotStart:
@@ -281,11 +282,19 @@ func retryUntilSignal[T any](signals <-chan T) func(api.Outcome, error) bool {
 // the run. Its class is ErrPending, because the class of err would imply that nothing ran.
 func (x *execution) unrecordedOutcomeError(out rules.Outcome, err error) error {
 	return driver.Errorf(driver.ErrPending, "the command's outcome is %q, and isn't recorded: %w; "+
-		"don't approve the action again, and record the outcome with: pawl resolve %s", out.Type, err, x.task.ID)
+		"don't start the action under another ID or key; after the lease has ended, %s",
+		out.Type, err, x.backend.resolveAdvice(x.task.ID))
 }
 
 // unknownOutcomeError reports that a command started and may have performed the action. prefix begins the sentence.
-func unknownOutcomeError(id, prefix string) error {
+func (f backendFlags) unknownOutcomeError(id, prefix string) error {
 	return driver.Errorf(driver.ErrPending, "%s may have performed the action, or a part of it; "+
-		"determine the outcome, and record it with: pawl resolve %s succeeded --reason … (or failed)", prefix, id)
+		"check what happened, and %s", prefix, f.resolveAdvice(id))
+}
+
+func (f backendFlags) resolveAdvice(id string) string {
+	return fmt.Sprintf("record the outcome with pawl resolve:\n"+
+		"  If it happened:  pawl resolve %[1]s succeeded --reason TEXT%[2]s\n"+
+		"  If it didn't, and nothing is still running:  pawl resolve %[1]s failed --may-still-run --reason TEXT%[2]s",
+		id, f.selection())
 }

@@ -163,7 +163,7 @@ func (w *watcher) showUnknownOutcomes(ctx context.Context, b backend) error {
 		}
 		w.reportedUnknown[r.OperationID] = true
 		w.lastStatus = ""
-		if err := display.Raw(display.UnknownOutcome(r)); err != nil {
+		if err := display.Raw(display.UnknownOutcome(r, formatFlag("tenant", w.Tenant)+w.selection())); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ type Ask struct {
 	// doesn't know this field rejects the request, so it can't auto-approve it.
 	After string `json:"after,omitempty"`
 
-	// Agent and Directory describe the source of a tool call to approvers.
+	// Agent and Directory describe the source of a request to approvers. Only a tool call can have an Agent.
 	Agent     string `json:"agent,omitempty"`
 	Directory string `json:"directory,omitempty"`
 

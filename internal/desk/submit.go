@@ -20,11 +20,12 @@ type Request struct {
 	Wait   time.Duration   // how long to wait for a decision; zero doesn't wait
 	Stop   <-chan struct{} // ends the wait early; can be nil
 
+	Directory string // the requester's working directory; optional
+
 	// The remaining fields are only for MCP tool calls. See driver.Request.
-	Ordered   string // the details in their original field order
-	After     string // the ID of an earlier request for the same call; disables auto-approval
-	Agent     string // the name that the client reports
-	Directory string // the proxy's working directory
+	Ordered string // the details in their original field order
+	After   string // the ID of an earlier request for the same call; disables auto-approval
+	Agent   string // the name that the client reports
 }
 
 // maxLogEntries bounds the log of a request that keeps expiring and being resubmitted. At this length, a resubmission

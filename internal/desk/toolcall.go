@@ -12,9 +12,9 @@ import (
 // This file handles the request fields that exist only for MCP tool calls. They link a call to an earlier identical
 // call, and record whether the client canceled it or received its outcome.
 
-// checkToolCall validates the tool call fields, and rejects them in a request of any other kind.
+// checkToolCall validates the directory and the tool call fields, and rejects the latter for any other kind.
 func checkToolCall(r Request) error {
-	if (r.After != "" || r.Agent != "" || r.Directory != "") && !rules.IsToolKind(r.Intent.Kind) {
+	if (r.After != "" || r.Agent != "") && !rules.IsToolKind(r.Intent.Kind) {
 		return errOnlyForToolCalls()
 	}
 	if r.Agent != rules.ToolLabel(r.Agent) || r.Directory != rules.ToolLabel(r.Directory) {
@@ -38,7 +38,7 @@ func (all ruleSet) manualRuleFor(i driver.Intent) (rule, error) {
 }
 
 func errOnlyForToolCalls() error {
-	return errInvalid("agent, directory, exited, after, canceled, and delivered are only for tool calls, "+
+	return errInvalid("agent, exited, after, canceled, and delivered are only for tool calls, "+
 		"whose kinds begin with %q; leave them out", rules.ToolKindPrefix)
 }
 

@@ -120,7 +120,7 @@ func StatusError(op driver.Operation) error {
 		return nil
 	case driver.Failed:
 		return &driver.Error{Class: driver.ErrFailed, Text: fmt.Sprintf(
-			"operation %s failed, and nothing happened; if the action is still wanted, approve it again with a new ID",
+			"operation %s failed, and nothing happened; if the action is still wanted, use a new ID or key",
 			op.ID)}
 	case driver.Revoked:
 		return newRevokedError()

@@ -13,7 +13,7 @@ func ManPage(app *kong.Application) string {
 	fmt.Fprintf(&b, ".TH PAWL 1\n.SH NAME\npawl \\- run an approved action at most once\n"+
 		".SH DESCRIPTION\n%s\n.SH COMMANDS\n", escapeRoff(app.Help))
 	for _, command := range app.Leaves(true) {
-		fmt.Fprintf(&b, ".SS %s\n%s\n", escapeRoff(command.Summary()), escapeRoff(command.Help))
+		fmt.Fprintf(&b, ".SS %s\n%s\n", escapeRoff(Usage(command)), escapeRoff(command.Help))
 		if command.Detail != "" {
 			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", escapeRoff(command.Detail))
 		}
@@ -31,4 +31,15 @@ func ManPage(app *kong.Application) string {
 func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace("\n" + text)
 	return text[1:]
+}
+
+// Usage returns a command's synopsis. If the command runs a program, its flags come first, because everything after the
+// program's name goes to that program.
+func Usage(command *kong.Node) string {
+	for _, arg := range command.Positional {
+		if arg.PassthroughMode != kong.PassThroughModeNone {
+			return command.Path() + " [flags] -- " + arg.Summary()
+		}
+	}
+	return command.Summary()
 }

@@ -147,18 +147,19 @@ func formatRoughDuration(d time.Duration) string {
 }
 
 // NextSteps suggests on standard error how to resolve one tool call, and how to decide another. Each ID must be empty
-// or satisfy [IsSafeToPaste].
-func NextSteps(unresolvedID, pendingID string) {
+// or satisfy [IsSafeToPaste]. flags select the store, and each follows a space.
+func NextSteps(unresolvedID, pendingID, flags string) {
 	if unresolvedID == "" && pendingID == "" {
 		return
 	}
 	Eprintf("\n")
 	if unresolvedID != "" {
-		Eprintf("Check whether the call took effect. Then: pawl resolve %s succeeded --reason TEXT   "+
-			"(or failed --may-still-run)\n", unresolvedID)
+		Eprintf("Check whether the call took effect. Then: pawl resolve %s succeeded --reason TEXT%s   "+
+			"(or failed --may-still-run)\n", unresolvedID, flags)
 	}
 	if pendingID != "" {
-		Eprintf("To decide:     pawl approve %s   (or pawl deny)\nOne by one:    pawl approvals --watch\n", pendingID)
+		Eprintf("To decide:     pawl approve %s%s   (or pawl deny)\n", pendingID, flags)
+		Eprintf("One by one:    pawl approvals --watch%s\n", flags)
 	}
-	Eprintf("In a browser:  pawl approvals --open\n")
+	Eprintf("In a browser:  pawl approvals --open%s\n", flags)
 }

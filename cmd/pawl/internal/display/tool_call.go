@@ -201,8 +201,9 @@ func formatDiffs(diffs []readable.Diff, width int) string {
 	return b.String()
 }
 
-// UnknownOutcome describes a tool call that requires manual reconciliation, and the commands for that.
-func UnknownOutcome(r approvals.Review) string {
+// UnknownOutcome describes a tool call that requires manual reconciliation, and the commands for that. For flags, see
+// [NextSteps].
+func UnknownOutcome(r approvals.Review, flags string) string {
 	width, _ := terminal.Width()
 	id := r.OperationID
 	if IsSafeToPaste(r.ID) && r.Tenant == "" {
@@ -210,7 +211,7 @@ func UnknownOutcome(r approvals.Review) string {
 	}
 	reason := truncateChars(spelling.NormalizeWhitespace(r.Reason), maxExcerptChars)
 	return "\n" + wrapWords("Unknown outcome: ", "  | ", escape(fmt.Sprintf("%s: %q", id, reason)), width) +
-		Sprintf("  To see the call:    pawl approvals %s\n", id) +
-		Sprintf("  If it took effect:  pawl resolve %s succeeded --reason TEXT\n", id) +
-		Sprintf("  If it didn't:       pawl resolve %s failed --may-still-run --reason TEXT\n", id)
+		Sprintf("  To see the call:    pawl approvals %s%s\n", id, flags) +
+		Sprintf("  If it took effect:  pawl resolve %s succeeded --reason TEXT%s\n", id, flags) +
+		Sprintf("  If it didn't:       pawl resolve %s failed --may-still-run --reason TEXT%s\n", id, flags)
 }
