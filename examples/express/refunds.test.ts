@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { type Call, Refused } from "pawl-client";
-import { createRefund } from "./refunds.js";
+import { type Call, Done, Refused } from "pawl-client";
+import { createRefund, refundOutcome } from "./refunds.js";
 
 const { signal } = new AbortController();
 const call: Call = { key: "key-1", timeoutMs: 10_000, signal, user: "alice", tenant: undefined, attempt: 1 };
@@ -22,7 +22,7 @@ async function mockBilling(t: TestContext, status: number): Promise<void> {
 
 test("sends the idempotency key", async (t) => {
   await mockBilling(t, 201);
-  assert.deepEqual(await createRefund(call, details), { id: "re_key-1" });
+  assert.deepEqual(refundOutcome(await createRefund(call, details)), new Done({ id: "re_key-1" }));
 });
 
 test("reports a decline", async (t) => {

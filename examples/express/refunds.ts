@@ -3,33 +3,33 @@
 import http from "node:http";
 import https from "node:https";
 import { text } from "node:stream/consumers";
-import { type Call, Found, NotSent, Pending, Refused } from "pawl-client";
+import { type Call, Done, NotSent, Pending, Refused } from "pawl-client";
 
 export type Details = { order: string; amount: string; currency: string };
 export type Refund = { id: string };
 type BillingRecord = Refund & Details & { status: string };
 
-export async function createRefund(call: Call, details: Details): Promise<Refund> {
+export async function createRefund(call: Call, details: Details): Promise<BillingRecord> {
   const response = await postOnce(call, "/refunds", details);
   const body = await text(response);
   // 402 is this provider's only error that guarantees that nothing happened. Any other leaves the outcome unknown.
   if (response.statusCode === 402) throw new Refused("the billing provider declined the refund");
   if (response.statusCode !== 201) throw new Error(`the billing provider returned ${response.statusCode}`);
-  const { id, status } = JSON.parse(body) as BillingRecord;
-  if (status === "failed") throw new Refused("the refund failed");
-  if (status !== "succeeded") throw new Pending(id);
-  return { id };
+  return JSON.parse(body);
 }
 
-export async function findRefund(call: Call): Promise<Found<Refund> | undefined> {
+export async function findRefund(call: Call): Promise<BillingRecord | undefined> {
   const response = await fetch(`${process.env.BILLING_URL}/refunds/${call.key}`, { signal: call.signal });
   const body = await response.text();
   if (response.status === 404) return undefined;
   if (!response.ok) throw new Error(`the billing provider returned ${response.status}`);
-  const { id, status, ...details } = JSON.parse(body) as BillingRecord;
-  if (status === "failed") return new Found(details, { id }, { status: "refused", reason: "the refund failed" });
-  if (status !== "succeeded") throw new Pending(id);
-  return new Found(details, { id });
+  return JSON.parse(body);
+}
+
+export function refundOutcome({ id, status }: BillingRecord): Done<Refund> | Refused | Pending {
+  if (status === "succeeded") return new Done({ id });
+  if (status === "failed") return new Refused("the refund failed");
+  return new Pending(id);
 }
 
 // After a redirect or a retry, a connection error wouldn't prove that the provider received nothing. node:http does

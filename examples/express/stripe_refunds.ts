@@ -1,6 +1,6 @@
 // The refund action for Stripe, with its SDK. See docs/guides/web-service.md.
 
-import { type Call, Found, NotSent, Pending, Refused } from "pawl-client";
+import { type Call, Done, NotSent, Pending, Refused } from "pawl-client";
 import Stripe from "stripe";
 
 export type Details = { payment_intent: string; amount: number; currency: string };
@@ -17,7 +17,7 @@ function newClient(call: Call): Stripe {
   });
 }
 
-export async function createRefund(call: Call, { payment_intent, amount, currency }: Details): Promise<Refund> {
+export async function createRefund(call: Call, { payment_intent, amount, currency }: Details): Promise<Stripe.Refund> {
   const stripe = newClient(call);
   const payment = await stripe.paymentIntents.retrieve(payment_intent).catch((error) => {
     if (isDecline(error)) throw new Refused(`Stripe rejected the payment's ID: ${error.code}`);
@@ -26,13 +26,10 @@ export async function createRefund(call: Call, { payment_intent, amount, currenc
   // A refund always has its payment's currency.
   if (payment.currency !== currency.toLowerCase()) throw new Refused("the payment has another currency");
   const params = { payment_intent, amount, metadata: { operation: call.key } };
-  const refund = await stripe.refunds.create(params, { idempotencyKey: call.key }).catch((error) => {
+  return stripe.refunds.create(params, { idempotencyKey: call.key }).catch((error) => {
     // The SDK retries after a closed connection despite maxNetworkRetries, so even a 429 doesn't justify NotSent.
     throw isDecline(error) ? new Refused(`Stripe declined the refund: ${error.code}`) : error;
   });
-  if (hasFailed(refund)) throw new Refused("the refund failed");
-  if (refund.status !== "succeeded") throw new Pending(refund.id);
-  return { id: refund.id };
 }
 
 /** A gateway can send these statuses after Stripe has acted, but not with Stripe's error types. */
@@ -40,17 +37,15 @@ function isDecline({ statusCode = 0, rawType = "" }): boolean {
   return [400, 402, 404].includes(statusCode) && ["invalid_request_error", "card_error"].includes(rawType);
 }
 
-function hasFailed({ status }: Stripe.Refund): boolean {
-  return status === "failed" || status === "canceled";
-}
-
-export async function findRefund(call: Call, { payment_intent }: Details): Promise<Found<Refund> | undefined> {
+export async function findRefund(call: Call, { payment_intent }: Details): Promise<Stripe.Refund | undefined> {
   for await (const refund of newClient(call).refunds.list({ payment_intent, limit: 100 })) {
-    if (refund.metadata?.operation !== call.key) continue;
-    const { id } = refund;
-    if (hasFailed(refund)) return new Found(refund, { id }, { status: "refused", reason: "the refund failed" });
-    if (refund.status !== "succeeded") throw new Pending(id);
-    return new Found(refund, { id });
+    if (refund.metadata?.operation === call.key) return refund;
   }
   return undefined;
+}
+
+export function refundOutcome({ id, status }: Stripe.Refund): Done<Refund> | Refused | Pending {
+  if (status === "succeeded") return new Done({ id });
+  if (status === "failed" || status === "canceled") return new Refused("the refund failed");
+  return new Pending(id);
 }

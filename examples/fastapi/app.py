@@ -10,13 +10,13 @@ from fastapi import Body, Depends, FastAPI, Header, HTTPException, Path, Request
 from fastapi.responses import JSONResponse
 from pawl_client import Invalid, Pawl, Result, Reused, Unavailable
 
-from refunds import Details, Refund, billing, create_refund, find_refund
+from refunds import Details, Refund, billing, create_refund, find_refund, refund_outcome
 
 logging.basicConfig()
 log = logging.getLogger("shop")
 
 pawl = Pawl(deadline=2, on_error=lambda error, call: log.error("error in %s", call.request_id, exc_info=error))
-refund = pawl.action("refund.create", find=find_refund, details=Details, result=Refund)(create_refund)
+refund = pawl.action("refund.create", find=find_refund, outcome=refund_outcome, details=Details)(create_refund)
 
 
 @asynccontextmanager

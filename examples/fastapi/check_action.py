@@ -19,7 +19,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import urlsplit
 
-from pawl_client import Call, Found, NotSent, Pending, Refused
+from pawl_client import Call, Done, Found, NotSent, Pending, Refused
 
 # What to do about each broken requirement.
 FIXES = {
@@ -29,12 +29,12 @@ FIXES = {
     "timeout": "Pass call.timeout to your client.",
     "refused": "Raise Refused only for a response that the provider documents as final. Let other errors propagate.",
     "not-sent": "Raise NotSent only if no attempt can have reached the provider. Turn off your client's retries.",
-    "success": "Check the response, and return only if it shows that the action happened.",
-    "status": "Read the record's status. Raise Refused after a failure, and Pending until the status is final.",
+    "success": "Check the response, and report a success only if it shows that the action happened.",
+    "status": "Read the record's status in outcome. Return Refused after a failure, and Pending until it is final.",
     "find": "Send call.key to the provider, and search all pages for it.",
     "find-key": "Return None unless a record has call.key. A missing record isn't a failure: the call can be late.",
     "find-error": "Return None only if the provider says that it has no such record. Let errors propagate.",
-    "find-status": 'Return Found(record, status="refused") after a failure. Raise Pending until the status is final.',
+    "find-status": "Return the record from find whatever its status, and interpret each status in outcome.",
     "find-details": "Report the details from the provider's record, in the names and units of the action's arguments.",
 }
 
@@ -47,6 +47,7 @@ def check_action(
     connect: Callable[[str], object],
     count: Callable[[], int],
     find: Callable[..., Any] | None = None,
+    outcome: Callable[[Any], object] | None = None,
     idempotent: bool = False,
     declined: Mapping[str, Any] | None = None,
     age_keys: Callable[[], object] | None = None,
@@ -56,7 +57,7 @@ def check_action(
 ) -> None:
     """Raises AssertionError with each requirement that the code breaks. It acts about 20 times, so use no live account.
 
-    action, find, and idempotent are what you pass to Pawl.action. The functions can be synchronous or async.
+    action, find, outcome, and idempotent are what you pass to Pawl.action. The first two can be synchronous or async.
 
     provider is the URL of the sandbox or mock. connect(url) runs before each call, and must set up your client for that
     URL, as a new process would. count() asks the provider directly how many actions it has performed.
@@ -69,7 +70,7 @@ def check_action(
     if unknown := set(skip) - set(FIXES):
         raise ValueError(f"skip has unknown names: {sorted(unknown)}")
     with contextlib.closing(asyncio.new_event_loop()) as loop:
-        checker = Checker(action, find, details, provider, connect, count, loop)
+        checker = Checker(action, find, outcome, details, provider, connect, count, loop)
         first_key = checker.check_setup()
         checker.check_keys(first_key, idempotent)
         checker.check_lost_responses()
@@ -112,10 +113,11 @@ NO_FAULT = Fault()
 # The outcomes of a call as Pawl would read them, worded for the messages.
 DONE = "reported a success"
 REFUSED = "reported a refusal"
-NOT_SENT = "raised NotSent"
+NOT_SENT = "reported NotSent"
 ABSENT = "returned None"
 PENDING = "reported that the action is pending"
 ERROR = "raised an error"
+REPORTS = {Refused: REFUSED, NotSent: NOT_SENT, Pending: PENDING}
 
 
 @dataclass
@@ -140,6 +142,7 @@ class Checker:
 
     action: Callable[..., Any]
     find: Callable[..., Any] | None
+    outcome: Callable[[Any], object] | None
     details: Mapping[str, Any]
     provider: str
     connect: Callable[[str], object]
@@ -243,16 +246,24 @@ class Checker:
         self, fault: Fault = NO_FAULT, key: str = "", attempt: int = 1, details: Mapping[str, Any] | None = None
     ) -> Run:
         run = Run(key or str(uuid.uuid4()))
-        self.call(self.action, run, fault, attempt, details)
-        for error_type, outcome in ((type(None), DONE), (Refused, REFUSED), (NotSent, NOT_SENT), (Pending, PENDING)):
-            if isinstance(run.error, error_type):
-                run.outcome = outcome
+        value = self.call(self.action, run, fault, attempt, details)
+        if run.error:
+            run.outcome = classify(run.error)
+        else:
+            run.outcome = self.interpret(run, value) if self.outcome else DONE
         return run
 
     def look_up(self, key: str, fault: Fault = NO_FAULT, details: Mapping[str, Any] | None = None) -> Run:
         assert self.find
         run = Run(key, is_lookup=True)
         value = self.call(self.find, run, fault, 2, details)
+        found = value if isinstance(value, Found) else Found(value, value)
+        if self.outcome and not run.error and value is not None and found.status == "done":
+            declared = self.interpret(run, found.value)
+            run.outcome = ERROR if declared == NOT_SENT else declared
+            if declared in (DONE, REFUSED):
+                run.found = read_fields(found.details, self.details)
+            return run
         if not isinstance(value, Mapping) and hasattr(value, "to_dict"):
             value = value.to_dict()
         if isinstance(value, Mapping) and value:
@@ -264,10 +275,24 @@ class Checker:
         elif isinstance(value, Found):
             run.outcome = {"done": DONE, "refused": REFUSED, "unknown": PENDING}[value.status]
             if run.outcome != PENDING:
-                run.found = {name: value.details[name] for name in self.details if name in value.details}
+                run.found = read_fields(value.details, self.details)
         else:
             run.error = TypeError("find must return a dict, a Found, or None")
         return run
+
+    def interpret(self, run: Run, record: object) -> str:
+        """Returns what the outcome function declares for a record. If it declares nothing, run gets the error."""
+        assert self.outcome
+        try:
+            declared = self.outcome(record)
+        except Exception as error:  # noqa: BLE001
+            run.error = error
+            return PENDING if isinstance(error, Pending) else ERROR
+        if isinstance(declared, Done) and declared.value is not None:
+            return DONE
+        if classify(declared) == ERROR:
+            run.error = TypeError(f"outcome returned {declared!r} instead of Done with a value, Refused, or Pending")
+        return classify(declared)
 
     def call(
         self, function: Callable[..., Any], run: Run, fault: Fault, attempt: int, details: Mapping[str, Any] | None
@@ -287,6 +312,22 @@ class Checker:
                 run.error = error
         run.added = self.count() - before
         return value
+
+
+def classify(report: object) -> str:
+    return next((outcome for report_type, outcome in REPORTS.items() if isinstance(report, report_type)), ERROR)
+
+
+def read_fields(record: Any, names: Iterable[str]) -> dict[str, Any]:
+    """Returns those of the named keys or attributes that a record has."""
+    if not hasattr(type(record), "__getitem__") and hasattr(record, "to_dict"):
+        record = record.to_dict()
+    has_keys = hasattr(type(record), "__getitem__") and not isinstance(record, tuple)
+    fields = {}
+    for name in names:
+        with contextlib.suppress(LookupError, AttributeError, TypeError):
+            fields[name] = record[name] if has_keys else getattr(record, name)
+    return fields
 
 
 def changed(value: object) -> object:

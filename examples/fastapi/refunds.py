@@ -2,10 +2,10 @@
 
 import asyncio
 import logging
-from typing import TypedDict
+from typing import Any, TypedDict
 
 import httpx
-from pawl_client import Call, Found, NotSent, Pending, Refused
+from pawl_client import Call, Done, NotSent, Pending, Refused
 
 log = logging.getLogger("shop")
 
@@ -28,7 +28,7 @@ billing = httpx.AsyncClient(
 )
 
 
-async def create_refund(call: Call, order: str, amount: str, currency: str) -> Refund:
+async def create_refund(call: Call, order: str, amount: str, currency: str) -> Any:
     details = Details(order=order, amount=amount, currency=currency)
     request = billing.post("/refunds", json=details, headers={"Idempotency-Key": call.key})
     try:
@@ -38,21 +38,19 @@ async def create_refund(call: Call, order: str, amount: str, currency: str) -> R
         raise NotSent("couldn't connect to the billing provider") from error
     if response.status_code == 402:  # this provider's only error that guarantees that nothing happened
         raise Refused("the billing provider declined the refund")
-    record = response.raise_for_status().json()  # any other error leaves the outcome unknown
-    if record["status"] == "failed":
-        raise Refused("the refund failed")
-    if record["status"] != "succeeded":
-        raise Pending(record["id"])
-    return Refund(id=record["id"])
+    return response.raise_for_status().json()  # any other error leaves the outcome unknown
 
 
-async def find_refund(call: Call, **_: str) -> Found | None:
+async def find_refund(call: Call, **_: str) -> Any:
     response = await asyncio.wait_for(billing.get(f"/refunds/{call.key}"), call.timeout)
     if response.status_code == 404:
         return None
-    record = response.raise_for_status().json()
+    return response.raise_for_status().json()
+
+
+def refund_outcome(record: dict[str, str]) -> Done[Refund] | Refused | Pending:
+    if record["status"] == "succeeded":
+        return Done(Refund(id=record["id"]))
     if record["status"] == "failed":
-        return Found(record, status="refused", reason="the refund failed")
-    if record["status"] != "succeeded":
-        raise Pending(record["id"])
-    return Found(record, Refund(id=record["id"]))
+        return Refused("the refund failed")
+    return Pending(record["id"])

@@ -3,9 +3,7 @@
 import os
 
 import stripe
-from pawl_client import Call, Found, NotSent, Pending, Refused
-
-FAILED = ("failed", "canceled")
+from pawl_client import Call, Done, NotSent, Pending, Refused
 
 
 def new_client(call: Call) -> stripe.StripeClient:
@@ -17,7 +15,7 @@ def new_client(call: Call) -> stripe.StripeClient:
     )
 
 
-def create_refund(call: Call, payment_intent: str, amount: int, currency: str) -> dict[str, str]:
+def create_refund(call: Call, payment_intent: str, amount: int, currency: str) -> stripe.Refund:
     client = new_client(call)
     try:
         payment = client.v1.payment_intents.retrieve(payment_intent)
@@ -28,7 +26,7 @@ def create_refund(call: Call, payment_intent: str, amount: int, currency: str) -
     if payment.currency != currency.lower():  # a refund always has its payment's currency
         raise Refused("the payment has another currency")
     try:
-        refund = client.v1.refunds.create(
+        return client.v1.refunds.create(
             {"payment_intent": payment_intent, "amount": amount, "metadata": {"operation": call.key}},
             {"idempotency_key": call.key},
         )
@@ -38,11 +36,6 @@ def create_refund(call: Call, payment_intent: str, amount: int, currency: str) -
         if is_decline(error):
             raise Refused(f"Stripe declined the refund: {error.code}") from error
         raise
-    if refund.status in FAILED:
-        raise Refused("the refund failed")
-    if refund.status != "succeeded":
-        raise Pending(refund.id)
-    return {"id": refund.id}
 
 
 def is_decline(error: stripe.StripeError) -> bool:
@@ -51,15 +44,17 @@ def is_decline(error: stripe.StripeError) -> bool:
     return error.http_status in (400, 402, 404) and error_type in ("invalid_request_error", "card_error")
 
 
-def find_refund(call: Call, payment_intent: str, **_: object) -> Found | None:
+def find_refund(call: Call, payment_intent: str, **_: object) -> stripe.Refund | None:
     refunds = new_client(call).v1.refunds.list({"payment_intent": payment_intent, "limit": 100})
     for refund in refunds.auto_paging_iter():
-        if getattr(refund.metadata, "operation", None) != call.key:
-            continue
-        details = {"payment_intent": refund.payment_intent, "amount": refund.amount, "currency": refund.currency}
-        if refund.status in FAILED:
-            return Found(details, status="refused", reason="the refund failed")
-        if refund.status != "succeeded":
-            raise Pending(refund.id)
-        return Found(details, {"id": refund.id})
+        if getattr(refund.metadata, "operation", None) == call.key:
+            return refund
     return None
+
+
+def refund_outcome(refund: stripe.Refund) -> Done[dict[str, str]] | Refused | Pending:
+    if refund.status == "succeeded":
+        return Done({"id": refund.id})
+    if refund.status in ("failed", "canceled"):
+        return Refused("the refund failed")
+    return Pending(refund.id)

@@ -2,9 +2,9 @@ from unittest import IsolatedAsyncioTestCase
 from unittest.mock import patch
 
 import httpx
-from pawl_client import Call, Refused
+from pawl_client import Call, Done, Refused
 
-from refunds import billing, create_refund
+from refunds import billing, create_refund, refund_outcome
 
 call = Call(key="key-1", timeout=10, user="alice", tenant=None, attempt=1)
 
@@ -14,7 +14,7 @@ class CreateRefundTest(IsolatedAsyncioTestCase):
         record = {"id": "re_1", "status": "succeeded"}
         response = httpx.Response(201, json=record, request=httpx.Request("POST", "/refunds"))
         with patch.object(billing, "post", return_value=response) as post:
-            self.assertEqual(await create_refund(call, "17", "40.00", "USD"), {"id": "re_1"})
+            self.assertEqual(refund_outcome(await create_refund(call, "17", "40.00", "USD")), Done({"id": "re_1"}))
         self.assertEqual(post.call_args.kwargs["headers"], {"Idempotency-Key": "key-1"})
 
     async def test_reports_a_decline(self) -> None:

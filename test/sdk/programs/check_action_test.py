@@ -11,9 +11,9 @@ from typing import Any
 from urllib.error import HTTPError, URLError
 
 from check_action import check_action
-from refunds import billing, create_refund, find_refund
+from refunds import billing, create_refund, find_refund, refund_outcome
 
-from pawl_client import Call, Found, NotSent, Pending, Refused
+from pawl_client import Call, Done, Found, NotSent, Pending, Refused
 
 DETAILS = {"order": "17", "amount": "25.00", "currency": "USD"}
 
@@ -54,12 +54,26 @@ class ProviderHandler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode())
 
 
+def raise_refusals(record: dict[str, str]) -> object:
+    if record["status"] == "failed":
+        raise Refused()
+    return refund_outcome(record)
+
+
+OUTCOMES = {
+    "outcome is always Done": lambda record: Done(record["id"]),
+    "outcome is empty": lambda record: Done(None),
+    "outcome raises Refused": raise_refusals,
+}
+
+
 class Variant:
     """An action that is correct except for its traits. "retries" stands for the hidden retry of Go's HTTP client."""
 
     def __init__(self, traits: str) -> None:
         self.traits = traits.split(", ")
         self.provider = Provider("provider ignores keys" in self.traits)
+        self.outcome = OUTCOMES.get(self.traits[0])
 
     def connect(self, url: str) -> None:
         self.url = self.provider.url if "no network" in self.traits else url
@@ -110,6 +124,8 @@ class Variant:
             if self.treats(error, "is not sent"):
                 raise NotSent() from error
             raise
+        if self.outcome:
+            return record
         if record["status"] != "succeeded" and "ignores the status" not in self.traits:
             raise Refused() if record["status"] == "failed" else Pending(record["id"])
         if "always pending" in self.traits:
@@ -123,6 +139,8 @@ class Variant:
             if getattr(error, "code", 0) != 404 and not self.treats(error, "is absent"):
                 raise
             return Found(details, status="refused") if "absent fails" in self.traits else None
+        if self.outcome:
+            return Found(record, record)
         if record["status"] == "failed" and "find raises Refused" in self.traits:
             raise Refused()
         if record["status"] == "failed" and "finds a failure without details" in self.traits:
@@ -142,6 +160,7 @@ class Variant:
                 connect=self.connect,
                 count=lambda: 0 if "counts nothing" in self.traits else len(self.provider.refunds),
                 find=None if "no find" in self.traits else self.find,
+                outcome=self.outcome,
                 idempotent="no promise" not in self.traits,
                 declined={**DETAILS, "amount": "1.00" if "refuses nothing" in self.traits else "0.00"},
                 age_keys=self.provider.by_key.clear if "promises too long" in self.traits else lambda: None,
@@ -176,13 +195,13 @@ VARIANTS = {
     "key-lifetime": ["promises too long"],
     "retries": ["provider ignores keys, no promise, retries", "retries, no key, no promise"],
     "timeout": ["ignores its timeout"],
-    "status": ["ignores the status", "always pending"],
+    "status": ["ignores the status", "always pending", "outcome is always Done"],
     "find": ["key with attempt, no promise"],
     "find-error": ["4xx is absent", "error is absent"],
     "find-key": ["absent fails", "finds any key"],
-    "find-status": ["finds any status", "find raises Refused"],
+    "find-status": ["finds any status", "find raises Refused", "outcome raises Refused"],
     "find-details": ["finds its own intent", "finds cents", "finds a failure without details"],
-    "setup": ["refuses nothing", "no network", "counts nothing"],
+    "setup": ["refuses nothing", "no network", "counts nothing", "outcome is empty"],
 }
 
 
@@ -200,6 +219,7 @@ class CheckActionTest(unittest.TestCase):
             create_refund,
             {"order": "17", "amount": "40.00", "currency": "USD"},
             find=find_refund,
+            outcome=refund_outcome,
             provider=mock.url,
             connect=lambda url: setattr(billing, "base_url", url),
             count=lambda: len(mock.refunds),

@@ -1,11 +1,12 @@
 // Runs an example's action for TestADayOfStripeRefunds. Each line of input is a command, which gets one line back.
 
 import { createInterface } from "node:readline";
-import { createRefund, findRefund } from "example";
+import { createRefund, findRefund, refundOutcome } from "example";
 import { Pawl } from "pawl-client";
 
 const pawl = new Pawl();
-const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund, idempotent: true });
+const handler = { perform: createRefund, find: findRefund, outcome: refundOutcome, idempotent: true };
+const refund = pawl.action("refund.create", handler);
 
 createInterface({ input: process.stdin }).on("line", async (line) => {
   const command = JSON.parse(line);

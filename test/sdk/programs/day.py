@@ -11,7 +11,8 @@ example = importlib.import_module(sys.argv[1])
 if hasattr(example, "billing"):
     example.billing.base_url = os.environ["BILLING_URL"]
 pawl = Pawl()
-refund = pawl.action("refund.create", find=example.find_refund, idempotent=True)(example.create_refund)
+register = pawl.action("refund.create", find=example.find_refund, outcome=example.refund_outcome, idempotent=True)
+refund = register(example.create_refund)
 
 for line in sys.stdin:
     command = json.loads(line)
