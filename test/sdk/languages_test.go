@@ -41,6 +41,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 		"OpenTelemetry":      r.testTracing,
 		"types":              r.testTypes,
 		"the manual":         r.testReferenceExamples,
+		"a job queue":        r.testJobQueue,
 	}
 }
 
@@ -137,15 +138,14 @@ func (r *harness) testReferenceExamples(t *testing.T) {
 		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(page)[1]
 	}
 	const pythonBilling = `
+from types import SimpleNamespace
 class billing:
-    is_closed = lambda order: False
-    refund = lambda key, order, amount: {"order": order}
+    refund = lambda key, order, amount: SimpleNamespace(id="re_17", status="succeeded")
 `
 	const typescriptBilling = `
 declare const billing: {
-  isClosed(order: string): Promise<boolean>;
-  refund(key: string, order: string, amount: string): Promise<{ id: string }>;
-  find(key: string): Promise<{ id: string; order: string; amount: string } | undefined>;
+  refund(key: string, order: string, amount: string): Promise<{ id: string; status: string }>;
+  find(key: string): Promise<{ id: string; status: string; order: string; amount: string } | undefined>;
 };
 `
 	project := t.TempDir()
@@ -156,8 +156,18 @@ declare const billing: {
 		"--strict", "--module", "nodenext", "--skipLibCheck",
 		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "page.mts")
 	for _, args := range [][]string{{r.python, "page.py"}, {r.node, "page.mjs"}} {
-		if got := r.run(t, project, r.serverEnv(t), args...); !strings.HasSuffix(got, `Done: {"order":"17"}`+"\n") {
+		if got := r.run(t, project, r.serverEnv(t), args...); !strings.HasSuffix(got, "Done: re_17\n") {
 			t.Errorf("%s printed %q", args[1], got)
 		}
 	}
+}
+
+// testJobQueue runs the reference page's Celery task against the server that the page's fixture starts.
+func (r *harness) testJobQueue(t *testing.T) {
+	page, dir := read(t, "../../docs/reference/clients.md"), t.TempDir()
+	blocks := regexp.MustCompile("(?s)```python\n(.*?)```").FindAllStringSubmatch(page, -1)
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(blocks[1][1]), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "fixture.py"), []byte(blocks[2][1]), 0o600))
+	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
+	r.run(t, r.clientProjectDir, []string{"PATH=" + dir, "PYTHONPATH=" + dir}, r.pinnedPython, "queue_test.py")
 }
