@@ -45,7 +45,7 @@ func Diffs(document []byte) (diffs []Diff) {
 			if !found {
 				continue
 			}
-			before, after := n.child(i), n.child(j)
+			before, after := n.Child(i), n.Child(j)
 			oldText, oldIsString := before.Text()
 			newText, newIsString := after.Text()
 			if oldIsString && newIsString && oldText != newText {

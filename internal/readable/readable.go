@@ -44,11 +44,12 @@ func walk(n Node, visit func(Node) bool) {
 		return
 	}
 	for i := range n.Parts {
-		walk(n.child(i), visit)
+		walk(n.Child(i), visit)
 	}
 }
 
-func (n Node) child(i int) Node {
+// Child returns the node of n.Parts[i].
+func (n Node) Child(i int) Node {
 	if n.Names == nil {
 		return Node{Path: fmt.Sprintf("%s[%d]", n.Path, i), Value: n.Parts[i], ListDepth: n.ListDepth + 1}
 	}
