@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
@@ -98,6 +96,8 @@ func formatRows(rows Table, indent, width int) string {
 		switch row[0] {
 		case "seen": // not wrapped, because users copy it into --seen
 			b.WriteString(name + value + "\n")
+		case "details": // a space at the end of a row would be invisible, and can separate two arguments
+			b.WriteString(wrapExactly(name, strings.Repeat(" ", indent), value, width))
 		case "note":
 			b.WriteString(wrapWords(name, strings.Repeat(" ", indent), value, width))
 		default:
@@ -167,7 +167,6 @@ func reviewRows(r approvals.Review) Table {
 	r.SearchedSince = time.Time{}
 	r.Unclear = ""
 	r.Agent = ""
-	r.Directory = ""
 	r.ExitedAt = time.Time{}
 	r.EndedAt = time.Time{}
 	return Fields(r)
@@ -249,36 +248,19 @@ type textBlock struct{ path, text string }
 const maxInlineBytes = 1000
 
 // extractTextBlocks returns r with each text block in its details and reason replaced by a placeholder, and the blocks.
-// A placeholder isn't valid JSON, so a requester can't forge one in the details.
+// A placeholder isn't valid JSON, so a requester can't forge one in the details. Lists become command lines.
 func extractTextBlocks(r approvals.Review) (_ approvals.Review, blocks []textBlock) {
-	var short []byte
-	copied := 0
-	details := jsontext.NewDecoder(strings.NewReader(string(r.Details)))
-	for {
-		if details.PeekKind() != '"' {
-			if _, err := details.ReadToken(); err != nil { // usually EOF; any remainder is copied unchanged
-				break
-			}
-			continue
+	r.Details = replaceTexts(r.Details, func(t detailText) string {
+		switch {
+		case len(t.text) > maxInlineBytes || strings.Contains(t.text, "\n"):
+			path := truncateChars(escape(string(t.pointer())), maxExcerptChars)
+			blocks = append(blocks, textBlock{path: "details" + path, text: t.text})
+			return t.labeled(fmt.Sprintf("<text %d above>", len(blocks)))
+		case t.list != nil:
+			return t.labeled(t.text)
 		}
-		quoted, err := details.ReadValue()
-		if err != nil {
-			break
-		}
-		container, items := details.StackIndex(details.StackDepth())
-		isName := container == '{' && items%2 == 1
-		s, err := jsontext.AppendUnquote(nil, quoted)
-		if err != nil || isName || len(s) <= maxInlineBytes && !strings.Contains(string(s), "\n") {
-			continue
-		}
-		path := truncateChars(escape(string(details.StackPointer())), maxExcerptChars)
-		blocks = append(blocks, textBlock{path: "details" + path, text: string(s)})
-		end := int(details.InputOffset())
-		short = append(short, r.Details[copied:end-len(quoted)]...)
-		short = fmt.Appendf(short, "<text %d above>", len(blocks))
-		copied = end
-	}
-	r.Details = append(short, r.Details[copied:]...)
+		return ""
+	})
 	if why := spelling.NormalizeWhitespace(r.Why); strings.Contains(why, "\n") {
 		blocks = append(blocks, textBlock{path: "why", text: why + "\n"})
 		r.Why = fmt.Sprintf("<text %d above>", len(blocks))

@@ -101,7 +101,7 @@ func terminalList(list []approvals.Review, width int, now time.Time) string {
 			continue
 		}
 		r := list[n-1]
-		action := escape(r.Kind + " " + truncateChars(string(r.Details), maxExcerptChars))
+		action := escape(r.Kind + " " + summarizeDetails(r.Details))
 		b.WriteString(wrapChars("    ", "      ", action, width)) // truncating to the width could hide the amount
 		for _, line := range reasonAndWarningLines(r) {
 			b.WriteString(truncateToWidth("    "+line, width) + "\n")

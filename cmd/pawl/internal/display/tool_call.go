@@ -95,7 +95,7 @@ func toolCallRows(r approvals.Review, call toolCall, directory string) Table {
 	}
 	rows = append(rows, []any{"request", r.ID + " from " + formatMinute(r.AskedAt)})
 
-	omitted := []any{"id", "asked at", "details", "why", "people", "can", "canceled at"}
+	omitted := []any{"id", "asked at", "details", "why", "people", "can", "canceled at", "directory"}
 	if r.Status == rules.RequestWaiting {
 		omitted = append(omitted, "status", "operation id")
 	}
@@ -114,7 +114,7 @@ func toolCallRows(r approvals.Review, call toolCall, directory string) Table {
 }
 
 // An argumentWriter formats one row for each value in a call's arguments. A string is in quotes, unlike other JSON
-// types. If it doesn't fit in its row, it becomes a text with numbered lines.
+// types, and a list of strings is a command line. If either doesn't fit in its row, it becomes numbered lines.
 type argumentWriter struct {
 	indent, width int
 	moveTexts     bool // write each text to texts, instead of below its row
@@ -132,22 +132,29 @@ func (w *argumentWriter) writeCall(call toolCall) {
 
 func (w *argumentWriter) writeObject(label string, object jsontext.Value) {
 	readable.Walk(object, func(n readable.Node) bool {
-		if len(n.Parts) == 0 {
-			w.writeValue(label, n)
+		list := readable.ParseList(n.Value)
+		if len(n.Parts) > 0 && list == nil {
+			return true
 		}
-		return true
+		w.writeValue(label, n, list)
+		return false
 	})
 }
 
-func (w *argumentWriter) writeValue(label string, n readable.Node) {
+func (w *argumentWriter) writeValue(label string, n readable.Node, list readable.List) {
 	name := escape(n.Path)
 	text, isString := n.Text()
 	quoted := name + ` = "` + escape(escapeMarkers(text)) + `"`
+	if list != nil {
+		name += " (" + list.Label() + ")"
+		text = list.String()
+		quoted = name + " = " + escape(escapeMarkers(text))
+	}
 	lines, size := splitLines(text)
 	switch {
 	case n.Path == "":
 		w.writeRow(label, "(none)")
-	case !isString:
+	case !isString && list == nil:
 		w.writeRow(label, name+" = "+escape(escapeMarkers(string(n.Value))))
 	case !strings.Contains(text, "\n") && w.indent+countColumns(quoted) <= w.width:
 		w.writeRow(label, quoted)
