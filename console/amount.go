@@ -58,21 +58,21 @@ type amount struct {
 }
 
 // resolveAmount evaluates the placeholder name against an action's fields. It returns false if name isn't an
-// amountFormat, or refers to a missing field.
+// amountFormat, or refers to a missing field or a list of strings.
 func resolveAmount(name string, fields []field) (amount, bool) {
 	f, ok := parseAmountFormat(name)
 	if !ok {
 		return amount{}, false
 	}
 	number, found := findField(fields, f.amount)
-	if !found {
+	if !found || number.List != nil {
 		return amount{}, false
 	}
 	if fixed := fixedCurrency.FindStringSubmatch(f.currency); fixed != nil {
 		return f.format(number.Value, fixed[1]), true
 	}
 	currency, found := findField(fields, f.currency)
-	return f.format(number.Value, currency.Value), found
+	return f.format(number.Value, currency.Value), found && currency.List == nil
 }
 
 // format adds thousands separators and decimal places. It manipulates the digits as text, so it never rounds. If the

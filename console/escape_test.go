@@ -149,7 +149,7 @@ func TestSentenceFillsPlaceholdersOrUsesDefault(t *testing.T) {
 		`{"sum":"{to.id}","to":{"id":7}}`:  "Pay {to.id} &amp; more to 7",
 		`{"sum":"1 to Bob","to":{"id":7}}`: "Pay “1 to Bob” &amp; more to 7",
 		`{"a":1,"b":2,"c":3,"sum":4}`:      "pay with a 1, b 2, c 3, and 1 more",
-		`{"sum":"a\nb\n","to":{"id":7}}`:   "Pay (2 lines) &amp; more to 7",
+		`{"sum":"a\nb\n","to":{"id":7}}`:   `Pay “a…” <span class="snug">(2 lines)</span> &amp; more to 7`,
 		`{}`:                               "pay",
 	} {
 		if got := plain.Replace(string(v.Sentence(driver.Intent{Kind: "pay", Details: details}))); got != want {

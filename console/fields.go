@@ -12,12 +12,15 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// A field is one leaf value of an action's JSON details, prepared for display. Its Name is a path, such as
-// items[0].price.
+// A field is one leaf value or list of strings in an action's JSON details, prepared for display. Its Name is a path,
+// such as items[0].price.
 type field struct {
 	Name, Value string
 	Type        string // label that distinguishes 1 from "1"; empty for a nonempty string
 	Table       *table // replaces Value for an array of objects
+
+	List  readable.List // set for a list of strings, whose Value is a command line
+	items []field       // the strings of List, for placeholders such as {command[0]}
 }
 
 // flattenDetails returns the leaf values of the JSON details in document order. Different details never produce the
@@ -39,25 +42,50 @@ func flatten(details string, tables bool) (fields []field) {
 				return false
 			}
 		}
+		if f, ok := listField(n); ok {
+			fields = append(fields, f)
+			return false
+		}
 		if len(n.Parts) > 0 || n.Path == "" {
 			return true
 		}
-		if text, isString := n.Text(); isString && text != "" {
-			fields = append(fields, field{Name: n.Path, Value: text})
-		} else {
-			fields = append(fields, field{Name: n.Path, Value: string(n.Value), Type: describeType(n.Value)})
-		}
+		fields = append(fields, leafField(n))
 		return false
 	})
 	return fields
 }
 
-func findField(fields []field, name string) (field, bool) {
-	at := slices.IndexFunc(fields, func(f field) bool { return f.Name == name })
-	if at < 0 {
+func leafField(n readable.Node) field {
+	if text, isString := n.Text(); isString && text != "" {
+		return field{Name: n.Path, Value: text}
+	}
+	return field{Name: n.Path, Value: string(n.Value), Type: describeType(n.Value)}
+}
+
+// listField returns a list of strings as one field. It returns false for other values, and for a list with
+// right-to-left text, whose order would be ambiguous on one line.
+func listField(n readable.Node) (field, bool) {
+	list := readable.ParseList(n.Value)
+	if list == nil || strings.ContainsFunc(list.String(), isRightToLeft) {
 		return field{}, false
 	}
-	return fields[at], true
+	f := field{Name: n.Path, Value: list.String(), Type: list.Label(), List: list}
+	for i := range n.Parts {
+		f.items = append(f.items, leafField(n.Child(i)))
+	}
+	return f, true
+}
+
+func findField(fields []field, name string) (field, bool) {
+	for _, f := range fields {
+		if f.Name == name {
+			return f, true
+		}
+		if item, found := findField(f.items, name); found {
+			return item, true
+		}
+	}
+	return field{}, false
 }
 
 // A table displays an array of objects, with one row per object.
@@ -104,8 +132,9 @@ func buildTable(items []jsontext.Value) *table {
 	for _, name := range names {
 		types := map[string]bool{}
 		for i, object := range objects {
-			f, found := findField(object, name)
-			if found {
+			var f field // not from findField, which would repeat a list's items in other columns
+			if at := slices.IndexFunc(object, func(f field) bool { return f.Name == name }); at >= 0 {
+				f = object[at]
 				types[f.Type] = true
 			}
 			f.Name = name
@@ -131,9 +160,9 @@ func diffsOf(kind, details string) []readable.Diff {
 // maxInlineBytes is the maximum size of a single-line string that is shown next to its name instead of as a block.
 const maxInlineBytes = 1000
 
-// Lines returns the escaped lines of a long or multiline string, and nil for any other value.
+// Lines returns the escaped lines of a long or multiline string or list, and nil for any other value.
 func (f field) Lines() (lines []template.HTML) {
-	if f.Type != "" || len(f.Value) <= maxInlineBytes && !strings.Contains(f.Value, "\n") {
+	if f.Type != "" && f.List == nil || len(f.Value) <= maxInlineBytes && !strings.Contains(f.Value, "\n") {
 		return nil
 	}
 	end := "\n"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -26,7 +27,7 @@ func (v *pageContext) Sentence(i driver.Intent) template.HTML {
 	subject, fields := splitSubject(i.Kind, fields)
 	var parts []string
 	for _, f := range fields[:min(3, len(fields))] {
-		parts = append(parts, string(renderShort(24, f.Name))+" "+renderInline(f.Value))
+		parts = append(parts, string(renderShort(24, f.Name))+" "+f.summary())
 	}
 	if len(fields) > 3 {
 		parts = append(parts, fmt.Sprintf("and %d more", len(fields)-3))
@@ -40,7 +41,7 @@ func fillPlaceholders(pattern string, fields []field) (_ template.HTML, complete
 	sentence := placeholder.ReplaceAllStringFunc(html.EscapeString(pattern), func(escaped string) string {
 		name := strings.Trim(html.UnescapeString(escaped), "{}")
 		if f, found := findField(fields, name); found {
-			return renderInline(f.Value)
+			return f.summary()
 		}
 		if a, found := resolveAmount(name, fields); found {
 			return string(a.HTML())
@@ -108,14 +109,34 @@ func splitSubject(kind string, fields []field) (template.HTML, []field) {
 	return template.HTML("Call " + renderInline(fields[n+1].Value) + " of " + renderInline(fields[n].Value)), fields[:n]
 }
 
-// renderInline returns a value as HTML for a summary. It keeps a short word from wrapping, and quotes anything else so
-// that it can't pass for part of the template. For a multiline value, it shows only the number of lines.
-func renderInline(value string) string {
-	if lines := strings.Count(strings.TrimSuffix(value, "\n"), "\n") + 1; lines > 1 {
-		return "(" + formatCount(lines, "line", "lines") + ")"
+// A summary truncates values to these lengths. Commands get more room, because they often differ only near the end.
+const (
+	maxSummaryChars     = 60
+	maxListSummaryChars = 120
+)
+
+func (f field) summary() string {
+	if f.List != nil {
+		return renderExcerpt(maxListSummaryChars, f.Value)
 	}
+	return renderInline(f.Value)
+}
+
+// renderInline returns a value as HTML for a summary. It keeps a short word from wrapping, and quotes anything else so
+// that it can't pass for part of the template.
+func renderInline(value string) string {
 	if len(value) <= 16 && !strings.ContainsFunc(value, unicode.IsSpace) && isPlainText(value) {
 		return `<b class="v snug">` + string(renderText(value)) + "</b>"
 	}
-	return `“<b class="v">` + string(renderShort(60, value)) + "</b>”"
+	return renderExcerpt(maxSummaryChars, value)
+}
+
+// renderExcerpt quotes the beginning of a value, and adds the number of lines if it has several.
+func renderExcerpt(length int, value string) string {
+	beginning, lines := readable.FirstLine(value)
+	excerpt := `“<b class="v">` + string(renderShort(length, beginning)) + "</b>”"
+	if lines > 1 {
+		excerpt += ` <span class="snug">(` + formatNumber(lines) + " lines)</span>"
+	}
+	return excerpt
 }
