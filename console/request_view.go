@@ -143,12 +143,7 @@ func (r requestView) Warning() *stateDisplay {
 	if len(r.SameAction) == 0 {
 		return nil
 	}
-	for _, same := range r.SameAction {
-		if w := duplicateWarning(same); w.Tone == "bad" {
-			return w
-		}
-	}
-	return duplicateWarning(r.SameAction[0])
+	return duplicateWarning(r.DuplicateGroups()[0][0])
 }
 
 func duplicateWarning(same admin.SameAction) *stateDisplay {
