@@ -32,6 +32,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 		switch r.URL.Path {
 		case "/busy":
 			s.withBusyDay()
+		case "/mixed":
+			s.withMixedActions()
 		case "/queue":
 			s.withQueue()
 		case "/history":

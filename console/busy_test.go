@@ -22,8 +22,8 @@ func cardRefund(cents any, currency, order string) api.Intent {
 	}
 }
 
-// withBusyDay adds 300 pending requests from 20 requesters. SUP-4101 expires first, although it isn't the oldest.
-func (s *site) withBusyDay() *site {
+// addTeam adds three approvers and 20 requesters to the user directory.
+func (s *site) addTeam() {
 	people := approvals.People{List: []approvals.Person{
 		{Name: "bob", DisplayName: "Bob Lindqvist", Tenant: "acme", Roles: []string{"lead"}},
 		{Name: "carol", DisplayName: "Carol Mensah", Tenant: "acme", Roles: []string{"lead"}},
@@ -38,6 +38,11 @@ func (s *site) withBusyDay() *site {
 	if err := s.desk.SetPeople(people); err != nil {
 		s.Fatal(err)
 	}
+}
+
+// withBusyDay adds 300 pending requests from 20 requesters. SUP-4101 expires first, although it isn't the oldest.
+func (s *site) withBusyDay() *site {
+	s.addTeam()
 	reasons := []string{
 		"Charged twice.\r\nSee the ticket.", "The parcel never arrived, and the carrier has confirmed the loss.", "Wrong size, returned unopened",
 		"Chargeback threatened ⚠\ufe0f", "Outage on 12 March", "", "Canceled within 14 days", "مشتری می\u200cخواهد سفارش را لغو کند.", "Price match",

@@ -85,6 +85,8 @@ func newSite(t *testing.T) *site {
 		approvals.Rule{Kind: "credit.create", AnswerWithin: time.Hour, MaxWaiting: 200},
 		approvals.Rule{Kind: "card.refund", UpTo: "50000 eur", Role: "lead", AnswerWithin: 50 * time.Minute},
 		approvals.Rule{Kind: "card.refund", People: 2, Role: "lead", AnswerWithin: 50 * time.Minute},
+		approvals.Rule{Kind: "command.run", AnswerWithin: time.Hour},
+		approvals.Rule{Kind: "sql.run", AnswerWithin: time.Hour},
 		approvals.Rule{Kind: "coupon.send", Free: true},
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
 		approvals.Rule{Kind: "mcp.call"},
@@ -100,6 +102,7 @@ func newSite(t *testing.T) *site {
 	s.console = must.Value(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
 		"credit.create": "Credit {money(amount, currency)} to account {account}",
 		"card.refund":   "Refund {cents(amount, currency)} for order {order}",
+		"command.run":   "Run {command}",
 		"refund.create": "Refund {amount} {currency} to account {account}",
 		"payout.send":   "Pay {amount} {currency} to {account}",
 		"tool.call":     "Run {tool} on {server}",

@@ -35,6 +35,11 @@ const busyPages = {
   },
 };
 
+const mixedPages = {
+  "requests/{restart-11}": "list of 6",
+  ...(long || process.env.PAWL_SCREENSHOTS) && { "": "ALTER TABLE orders…", "requests/{OPS-311}": "list of 3", "requests/{OPS-312}": "in 2 lines" },
+};
+
 const historyPages = {
   "": "approved actions never ran",
   ...(long || process.env.PAWL_SCREENSHOTS) && { "requests": "Download this list", "requests/{SUP-1295}": "didn't start in time", "health": "Requests per day" },
@@ -61,7 +66,7 @@ async function inspect(page, title, javaScriptEnabled = true) {
   return wrong;
 }
 
-const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true], ["history", historyPages, true]];
+const runs = [["unruly", pages, true], ["unruly", pages, false], ["busy", busyPages, true], ["mixed", mixedPages, true], ["history", historyPages, true]];
 for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, JavaScript ${javaScriptEnabled}`, async t => {
   const { page, go, origin } = await open(t, { javaScriptEnabled }, stories);
   for (const name of stories === "busy" ? ["SUP-4101", "SUP-4102"] : []) {
@@ -104,11 +109,20 @@ test("a month of requests, and decisions that come too late", async t => {
   assert.deepEqual(wrong, []);
 });
 
+test("mixed duplicates are collapsed, except for the three most important", async t => {
+  const { page, go } = await open(t, { viewport: phone, javaScriptEnabled: false }, "mixed");
+  await go("requests/{restart-11}");
+  const states = page.locator(".same .state:visible");
+  assert.deepEqual(await states.allTextContents(), ["succeeded", "denied", "succeeded"]);
+  await page.getByText("7 more: 6 succeeded, 1 failed").click();
+  assert.equal(await states.count(), 10);
+});
+
 // The picture needs the fonts Inter and Noto Sans CJK.
 if (process.env.PAWL_SCREENSHOTS) test("the picture in the manual", async t => {
-  const { page, go } = await open(t, { deviceScaleFactor: 1.25 }, "busy");
+  const { page, go } = await open(t, { deviceScaleFactor: 1.25 }, "mixed");
   let html = `<body style="margin: 0; padding: 20px; display: flex; gap: 20px; background: #e3dfd6">`;
-  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{SUP-4110}", 390, 1100, "dark"]]) {
+  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{restart-11}", 390, 1100, "dark"]]) {
     await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme });
     await go(address);
