@@ -35,8 +35,8 @@ func Succeeded(result any) Outcome {
 	return Outcome{core.Wrap(out)}
 }
 
-// Failed reports that the provider definitively declined the action: nothing happened, and nothing will. If several calls
-// may have reached the provider, Pawl escalates to an operator instead, because another one can have succeeded.
+// Failed reports that the provider definitively declined the action: nothing happened, and nothing will. If several
+// calls may have reached the provider, Pawl escalates to an operator instead, because another one can have succeeded.
 func Failed(reason string) Outcome {
 	return Outcome{core.Wrap(rules.Outcome{Type: rules.OutcomeFailed, Reason: reason})}
 }

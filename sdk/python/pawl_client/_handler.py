@@ -75,7 +75,7 @@ class Found:
     details: Mapping[str, Any]
     """The details according to the provider's record. Pawl compares them with the approved details."""
     value: Any = None
-    """The action's result, if it succeeded."""
+    """The action's result, if it succeeded. If the action has outcome, the provider's record."""
     _: KW_ONLY
     status: Literal["done", "refused", "unknown"] = "done"
     """Use "refused" if the call definitively failed, and "unknown" if the provider has no final outcome yet."""

@@ -121,7 +121,7 @@ export class Found<V = unknown> {
 
   /**
    * @param details The details according to the provider's record. Pawl compares them with the approved details.
-   * @param value The action's result, if it succeeded.
+   * @param value The action's result, if it succeeded. If the action has outcome, the provider's record.
    * @throws Invalid if options is a status such as "refused" or "pending" instead of an object.
    */
   constructor(
