@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -58,6 +59,9 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 	surviveBrokenPipe() // record outcomes even after the client disconnects
 	target, err := c.parseTarget()
 	if err != nil {
+		return err
+	}
+	if err := c.cleanRestrictions(); err != nil {
 		return err
 	}
 	o := c.buildOptions(target)
@@ -145,6 +149,27 @@ func (c *mcpCommand) parseTarget() (t mcpproxy.Target, err error) {
 func isEmptyOrHTTPURL(text string) bool {
 	u, err := url.Parse(text)
 	return text == "" || err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+}
+
+// cleanRestrictions trims the names in --refuse and --kind, and rejects quoted ones. Such a name would match no tool,
+// which --free could then exempt from approval. The same typo in another list only keeps a safe default.
+func (c *mcpCommand) cleanRestrictions() error {
+	for i, pattern := range c.Refuse {
+		c.Refuse[i] = strings.TrimSpace(pattern)
+	}
+	kinds := map[string]string{}
+	for _, tool := range slices.Sorted(maps.Keys(c.Kind)) {
+		kinds[strings.TrimSpace(tool)] = strings.TrimSpace(c.Kind[tool])
+	}
+	c.Kind = kinds
+	for _, name := range slices.Concat(c.Refuse, slices.Sorted(maps.Keys(kinds))) {
+		if strings.Trim(name, "'\"`‘’“”") != name {
+			return driver.Errorf(driver.ErrInvalid,
+				"%q in --refuse or --kind includes a quote, so it matches no tool; remove the quotes, "+
+					"which only a shell needs", name)
+		}
+	}
+	return nil
 }
 
 func (c *mcpCommand) buildOptions(t mcpproxy.Target) toolcall.Options {
