@@ -51,7 +51,8 @@ type watcher struct {
 	lastShown     string               // operation ID of the most recently displayed request
 
 	reportedUnknown   map[string]bool // operation IDs of the calls that were reported as having an unknown outcome
-	sinceUnknownQuery wait.Stopwatch  // started by the last query for such calls
+	hasQueriedUnknown bool
+	sinceUnknownQuery wait.Stopwatch // started by the last query for such calls
 	unknownInterval   time.Duration
 }
 
@@ -138,7 +139,7 @@ func (w *watcher) pollOnce(ctx context.Context, b backend) error {
 const maxUnknownShown = 10
 
 // showUnknownOutcomes prints each recent tool call that requires manual reconciliation, once. The agent can't repeat
-// such a call until it is resolved.
+// such a call until it is resolved, unless the tool returned an error. The first query therefore omits those errors.
 func (w *watcher) showUnknownOutcomes(ctx context.Context, b backend) error {
 	if w.sinceUnknownQuery.Elapsed() < w.unknownInterval {
 		return nil
@@ -150,18 +151,26 @@ func (w *watcher) showUnknownOutcomes(ctx context.Context, b backend) error {
 		Kinds:  given.Kinds,
 		For:    given.For,
 		Search: given.Search,
-		Limit:  maxUnknownShown,
+		Limit:  5 * maxUnknownShown, // so that tool errors don't displace a lost response
 	}
 	page, err := b.Reviews(ctx, f, w.identity().Caller)
 	w.unknownInterval = max(unknownPollInterval, 10*w.sinceUnknownQuery.Elapsed())
 	if err != nil && driver.ClassOf(err) != driver.ErrInvalid { // an older server can't filter by status
 		return err
 	}
-	for _, r := range slices.Backward(page.Approvals) {
+	var unreported []approvals.Review
+	for _, r := range page.Approvals {
 		if r.Status != status || !rules.IsToolKind(r.Kind) || w.reportedUnknown[r.OperationID] {
 			continue
 		}
+		isOldError := !w.hasQueriedUnknown && rules.IsToolAnswer(r.Reason)
+		if !isOldError && len(unreported) < maxUnknownShown {
+			unreported = append(unreported, r)
+		}
 		w.reportedUnknown[r.OperationID] = true
+	}
+	w.hasQueriedUnknown = true
+	for _, r := range slices.Backward(unreported) {
 		w.lastStatus = ""
 		if err := display.Raw(display.UnknownOutcome(r, formatFlag("tenant", w.Tenant)+w.selection())); err != nil {
 			return err

@@ -167,6 +167,19 @@ func TestWatchShowsEnoughToDecideAToolCall(t *testing.T) {
 	})
 }
 
+func TestWatchOmitsEarlierToolErrors(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.clearConfig()
+		a := w.agent()
+		w.runPawl(0, "approve", a.call("waiting", createTool, `{"fail":1}`).id)
+		a.retryUntil("needs_reconciliation", createTool, `{"fail":1}`)
+		s := w.startInPTY("approvals", "--watch")
+		opening := s.awaitText("Waiting for requests")
+		a.call("waiting", createTool, creditArgs)
+		w.wantNoText(opening+s.awaitText(prompt), "Unknown outcome")
+	})
+}
+
 func TestWatchOnAServer(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		const token = "the-token-of-bob-0123456789"
