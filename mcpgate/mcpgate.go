@@ -11,8 +11,8 @@
 // If there is no outcome within Options.Wait, the result instructs the agent to call again. Identical calls are
 // deduplicated: they map to the same request. An approved call runs even if the agent has disconnected or the server
 // has restarted. Each caller's approved calls run sequentially, in the order in which they were requested, even on
-// several instances. If one doesn't succeed, a call that was queued behind it starts only after the agent has been told
-// and has called again. A handler that keeps running after its context is canceled can overlap with later calls.
+// several instances. If one doesn't succeed, Pawl withdraws the calls that were queued behind it, and they need a new
+// approval. A handler that keeps running after its context is canceled can overlap with later calls.
 //
 // # Writing a tool handler
 //

@@ -126,8 +126,13 @@ func mergeProgress(next mcp.MethodHandler) mcp.MethodHandler {
 func recordAnswers(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, r mcp.Request) (mcp.Result, error) {
 		result, err := next(ctx, method, r)
-		if answer, _ := result.(*mcp.ElicitResult); answer != nil {
-			toolcall.RecordAnswer(ctx, toolcall.JSON(map[string]string{"action": answer.Action}))
+		if question, ok := r.GetParams().(*mcp.ElicitParams); ok {
+			var response []byte
+			if answer, _ := result.(*mcp.ElicitResult); answer != nil && err == nil {
+				response = toolcall.JSON(map[string]string{"action": answer.Action})
+			}
+			params, _ := json.Marshal(question) // a question that can't be encoded wasn't accepted either
+			toolcall.RecordAnswer(ctx, method, toolcall.Fields(params), response)
 		}
 		return result, err
 	}

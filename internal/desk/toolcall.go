@@ -59,8 +59,11 @@ func (d *Desk) Annotate(ctx context.Context, user User, input Request, a Annotat
 	if !rules.IsToolKind(req.Intent.Kind) {
 		return req.ID, errOnlyForToolCalls()
 	}
-	if !slices.Contains([]string{"", driver.Succeeded.String(), driver.NeedsReconciliation.String()}, a.Delivered) {
-		return req.ID, errInvalid("delivered must be succeeded or needs_reconciliation")
+	switch a.Delivered {
+	case "", driver.Succeeded.String(), driver.NeedsReconciliation.String(), driver.Failed.String(),
+		rules.RequestWithdrawn:
+	default:
+		return req.ID, errInvalid("delivered must be succeeded, needs_reconciliation, failed, or withdrawn")
 	}
 	known, err := d.applyStep(ctx, req.ID, func(known driver.Known) (none driver.Step, _ error) {
 		switch {
@@ -99,12 +102,13 @@ func (d *Desk) markCanceled(known driver.Known, exited bool) driver.Step {
 // markDelivered records when the client first received the outcome that has this status [T3]. It ignores a report about
 // an earlier status, so that a delayed report about a tool's error never counts for a later success.
 func (d *Desk) markDelivered(known driver.Known, status string) driver.Step {
-	if known.Operation == nil || known.Operation.Status.String() != status {
+	if known.Operation == nil || rules.RequestStatus(known) != status {
 		return driver.Step{}
 	}
 	req := *known.Request
+	neverCalled := known.Operation.Status.Settled() && known.Operation.Standing == 0 // so no success can follow
 	switch {
-	case known.Operation.Status == driver.Succeeded && req.DeliveredAt.IsZero():
+	case (known.Operation.Status == driver.Succeeded || neverCalled) && req.DeliveredAt.IsZero():
 		req.DeliveredAt = known.Now
 	case rules.ToolAnswered(*known.Operation) && req.ErrorDeliveredAt.IsZero():
 		req.ErrorDeliveredAt = known.Now

@@ -18,19 +18,7 @@ func (h *Holder) isIdleSession() bool { return h.hasOwnClient.Load() && !h.hasRe
 
 // mayRunHere reports whether this process may run j, which no other call blocks.
 func (h *Holder) mayRunHere(j *job) bool {
-	attempt := j.lastClientAttempt()
-	switch {
-	case attempt.waitCtx != nil: // this process has received the call
-		return true
-	case j.sinceUnblocked.Elapsed() < adoptionGrace:
-		return false
-	case attempt.server == nil:
-		j.update(func(s *jobStatus) { s.abandoned = true })
-		j.sinceUnblocked = nil
-		h.endTurn(j)
-		return false
-	}
-	return true
+	return j.wasReceivedHere() || j.sinceUnblocked.Elapsed() >= adoptionGrace
 }
 
 // probeBeforeFirstCall is like probeTool, but fails in an idle session. It checks that last, because the client can

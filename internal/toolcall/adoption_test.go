@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -145,9 +146,8 @@ func TestCallBehindAnInterruptedOneIsNotAdopted(t *testing.T) { // [T5]
 			w.wrap = nil
 			w.start()
 			w.advanceTime(20 * time.Minute)
-			w.runDespite(ids[1], "credit", `{"amount":1}`)
 			w.call("succeeded", "credit", `{"amount":2}`)
-			w.runDespite(ids[0], "write", `{"n":2}`)
+			w.runAfterWithdrawal(ids[0], "write", `{"n":2}`)
 		})
 	}
 }
@@ -163,11 +163,11 @@ func TestResolvingAnOverdueCallStopsIt(t *testing.T) { // [T4]
 		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
 		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, failed))
 		w.advanceTime(time.Minute)
-		w.runDespite(ids[0], "write", `{"n":2}`)
+		w.runAfterWithdrawal(ids[0], "write", `{"n":2}`)
 	})
 }
 
-func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
+func TestAbandonedCallOfAnotherOriginIsNamedWithItsCommand(t *testing.T) { // [T1]
 	withFixture(t, func(w *fixture) {
 		w.options.Origin = "one"
 		ids, _ := w.askInOrder(1)
@@ -175,8 +175,9 @@ func TestAbandonedCallOfAnotherOriginBlocksOnlyBriefly(t *testing.T) { // [T1]
 		w.start()
 		w.approve(ids[0], w.call("waiting", "write", `{"n":2}`).id)
 		w.advanceTime(2 * adoptionGrace)
-		w.runDespite(ids[0], "write", `{"n":2}`)
+		w.wantText(w.call("approved", "write", `{"n":2}`).text, "pawl revoke "+ids[0])
+		must.Succeed(w, w.gate.Revoke(w.Context(), pawl.Grant{ID: ids[0]}, pawl.Revocation{By: "bob", Reason: "stuck"}))
+		w.runAfterWithdrawal(ids[0], "write", `{"n":2}`)
 		w.equal("the calls", w.callArgs(), `{"n":2}`)
-		w.call("succeeded", "write", `{"n":1}`)
 	})
 }

@@ -48,14 +48,12 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	waitCtx, cancel := context.WithTimeout(ctx, attempt.holdTimeout)
 	defer cancel()
 	attempt.waitCtx = waitCtx
-	attempt.stopWaiting = cancel
 
 	var resolved resolvedRequest
 	var j *job
 	parsed, err := h.parseCall(c)
 	if err == nil {
 		h.hasReceivedCall.Store(true)
-		attempt.again = parsed.again
 		resolved, err = h.resolveRequest(ctx, parsed)
 	}
 	if err == nil && inProgress(resolved.Review) {
@@ -85,12 +83,8 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 			return question, nil
 		}
 		h.forwardCancellation(ctx, j)
-		awaitCancellation(ctx, j)
 		input.jobStatus = j.status()
 		input.awaited = h.requestAheadOf(j)
-		if input.isPaused() && ctx.Err() == nil {
-			j.setReported(input.blockers)
-		}
 	}
 	return h.deliver(ctx, parsed, input).encode(c.Params)
 }
@@ -140,13 +134,13 @@ func (h *Holder) deliver(ctx context.Context, call parsedCall, input replyInput)
 		state, _ := h.backend.ResumeTask(ctx, r.OperationID, call.from)
 		input.toolErrored = state.Answered
 	}
-	if statusOf(r) == driver.Succeeded || input.toolErrored {
+	if statusOf(r) == driver.Succeeded || input.toolErrored || failedCallOf(r) != "" {
 		h.recordDelivery(call.action, r)
 	}
 	return h.buildReply(input)
 }
 
-// recordDelivery stores that a call has received a result or a tool's error, for other processes and for restarts [T3].
+// recordDelivery stores that a call has received its outcome, for other processes and for restarts [T3].
 // It writes in the background: if it delayed the response, the client could cancel the call and never see the result.
 // Close waits for the write.
 func (h *Holder) recordDelivery(a action, r approvals.Review) {

@@ -24,7 +24,10 @@ func (w *fixture) callAndCancel(tool, arguments string) (id string) {
 
 func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 	late := func(result jsontext.Value) error {
-		return &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) { return result, nil }}
+		return &StillRunningError{Wait: func(context.Context) (jsontext.Value, error) {
+			time.Sleep(time.Second)
+			return result, nil
+		}}
 	}
 	for name, c := range map[string]struct {
 		result jsontext.Value
@@ -51,8 +54,9 @@ func TestCanceledToolSucceedsOrNeedsReconciliation(t *testing.T) { // [T4]
 				w.call("approved", "credit", `{"amount":2}`)
 				id := w.callAndCancel("credit", `{"amount":1}`)
 				w.advanceTime(time.Minute)
-				if c.want != "succeeded" {
-					w.runDespite(id, "credit", `{"amount":2}`)
+				if c.want != "succeeded" || c.err != nil { // a late success doesn't undo the withdrawal
+					w.wantText(w.call("withdrawn", "credit", `{"amount":2}`).text, id)
+					w.call("succeeded", "credit", `{"amount":2}`)
 				}
 				w.advanceTime(10 * time.Minute)
 				w.equal(name, w.review(id).Status, c.want)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -17,9 +16,8 @@ import (
 // requestState, and acceptAnswer unblocks askClient. A question stays pending until it is answered, because a client
 // can drop it.
 type dialog struct {
-	declined atomic.Bool // the user has declined or dismissed one of the tool's questions
-
 	mu       sync.Mutex
+	declined []string       // the questions whose latest response wasn't "accept"
 	states   []string       // the requestState of each question so far
 	question jsontext.Value // the pending question, or nil
 	answer   chan Object    // receives the answer to the pending question
@@ -29,14 +27,29 @@ type dialog struct {
 // dialogKey is the key of a job's *dialog in the context of its tool call.
 type dialogKey struct{}
 
-// RecordAnswer notes the client's response to a question from a tool. ctx is the context in which a [Server] received
-// the tool call. A Server must call it for the questions that it relays itself, as before MCP 2026-07-28.
-func RecordAnswer(ctx context.Context, response jsontext.Value) {
+// RecordAnswer notes the client's response to a tool's request, or nil if it got an error or none. ctx is the tool
+// call's context. A [Server] must call it for the requests that it relays itself, as before MCP 2026-07-28.
+func RecordAnswer(ctx context.Context, method string, params Object, response jsontext.Value) {
 	d, isHeld := ctx.Value(dialogKey{}).(*dialog)
 	action := DecodeOrZero[string](Fields(response)["action"])
-	if isHeld && (action == "decline" || action == "cancel") {
-		d.declined.Store(true)
+	needsAction := method == "elicitation/create" && params["task"] == nil // a task's action comes from tasks/result
+	if !isHeld || action == "" && !needsAction {
+		return
 	}
+	question := JSON([]jsontext.Value{params["message"], params["requestedSchema"]})
+	_ = question.Canonicalize() // if this fails, only the same bytes count as the same question
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.declined = slices.DeleteFunc(d.declined, func(q string) bool { return q == string(question) })
+	if action != "accept" {
+		d.declined = append(d.declined, string(question))
+	}
+}
+
+func (d *dialog) wasDeclined() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.declined) > 0
 }
 
 // askClient publishes a question, and returns the params of the call that answers it, or errNoAnswer if ctx ends. It

@@ -117,3 +117,11 @@ func TestFormatOfWhy(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatOfWithdrawal(t *testing.T) {
+	const stored = "Pawl withdrew it, because it was queued behind the request copy-1/2, "
+	reason := withdrawalReason(approvals.Review{ID: "copy-1/2", Status: "failed"})
+	formattest.WantBytes(t, reason[:len(stored)], stored)
+	formattest.WantBytes(t, failedCallOf(approvals.Review{Status: "withdrawn", Reason: stored}), "copy-1/2")
+	formattest.WantBytes(t, failedCallOf(approvals.Review{Status: "denied", Reason: stored}), "")
+}

@@ -36,25 +36,21 @@ type job struct {
 	toolCtx    context.Context
 	cancelTool context.CancelCauseFunc
 
-	mu         sync.Mutex
-	attempt    clientAttempt
-	waiters    []clientAttempt // the calls that may still be waiting for the job
-	latest     jobStatus
-	reported   string // the acknowledgment token in the last reply that named the job's blockers
-	reportedAt wait.Stopwatch
+	mu      sync.Mutex
+	attempt clientAttempt
+	waiters []clientAttempt // the calls that may still be waiting for the job
+	latest  jobStatus
 }
 
 // A clientAttempt is the client's latest call for a job. If only another process has received the call, only server
 // is set. Even that is nil if the call must not run in this process, and the job exists only to keep calls in order.
 type clientAttempt struct {
 	waitCtx     context.Context // ends when the call stops waiting
-	stopWaiting context.CancelFunc
 	waited      wait.Stopwatch
 	holdTimeout time.Duration
 	server      Server
 	params      Object
 	session     any
-	again       string // the pawl_again argument
 }
 
 func (a clientAttempt) isWaiting() bool { return a.waitCtx != nil && a.waitCtx.Err() == nil }
@@ -64,13 +60,10 @@ type jobStatus struct {
 	request approvals.Review
 	lastErr error // why the last poll made no progress, or nil
 
-	blockers     []approvals.Review // as of the last poll at which the job had no other to wait for
-	acknowledged string             // the tokens of the blockers that the agent has acknowledged
+	blocker *approvals.Review // an unfinished call that this one is queued behind, if findAwaited doesn't return it
 
-	started       bool // this process has started the operation
-	awaitingInput bool // the tool waits for an answer from this process's client
-	overdue       bool // the tool has exceeded its timeout, and this process still waits for it
-	abandoned     bool // the call can't run in this process, and no other process has started it in time
+	started bool // this process has started the operation
+	overdue bool // the tool has exceeded its timeout, and this process still waits for it
 }
 
 // isUnfinished reports whether the agent should call again for the outcome.
@@ -98,8 +91,7 @@ func (h *Holder) ensureJob(a action, r approvals.Review, attempt clientAttempt) 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	j := h.jobs[r.OperationID]
-	if r.Status == rules.RequestWaiting && attempt.waitCtx != nil &&
-		(j == nil || j.lastClientAttempt().waitCtx == nil) {
+	if r.Status == rules.RequestWaiting && attempt.waitCtx != nil && (j == nil || !j.wasReceivedHere()) {
 		h.options.OnWaiting(r)
 	}
 	if j != nil {
@@ -119,7 +111,7 @@ func (h *Holder) ensureJob(a action, r approvals.Review, attempt clientAttempt) 
 		done:        make(chan struct{}),
 		attempt:     attempt,
 		waiters:     []clientAttempt{attempt},
-		latest:      jobStatus{request: r, acknowledged: attempt.again},
+		latest:      jobStatus{request: r},
 	}
 	j.toolCtx, j.cancelTool = context.WithCancelCause(context.WithoutCancel(h.lifetime))
 	if h.lifetime.Err() != nil {
@@ -145,7 +137,9 @@ func (h *Holder) jobOf(operationID string) *job {
 func (h *Holder) runJob(j *job) {
 	for h.advanceJob(j) && h.awaitNextPoll(j) {
 	}
-	h.recordIfUnsuccessful(j.status().request)
+	if r := j.status().request; h.recordIfUnsuccessful(r) && failedCallOf(r) == "" {
+		_, _, _ = h.withdrawBlocked(h.lifetime, j, false) // after an error, the next start or request does this
+	}
 	h.mu.Lock()
 	delete(h.jobs, j.operationID)
 	h.mu.Unlock()
@@ -210,10 +204,8 @@ func isSameError(err, before error) bool {
 // its caller's jobs.
 func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 	approved := r.Status == rules.RequestApproved
-	if !approved && !statusOf(r).Open() {
-		return nil
-	}
-	if j.status().abandoned && !isRunning(r) && j.lastClientAttempt().server == nil {
+	onlyKeepsOrder := j.lastClientAttempt().server == nil && !isRunning(r)
+	if !approved && !statusOf(r).Open() || onlyKeepsOrder {
 		return nil
 	}
 	turn, err := h.takeTurn(j)
@@ -288,7 +280,7 @@ func (h *Holder) awaitNextPoll(j *job) bool {
 		delay = max(delay, errorRetryDelay)
 	case j.hasWaiters():
 		delay = heldPollInterval
-	case s.isBusy() || s.isReady() && j.sinceUnblocked != nil: // the caller's other jobs wait for this one
+	case s.isBusy() || isDue(s.request) && j.sinceUnblocked != nil: // the caller's other jobs wait for this one
 		delay = idlePollInterval
 	}
 	wait.SleepUnless(h.lifetime, j.wake, delay)
@@ -302,18 +294,13 @@ func (j *job) wakeUp() {
 	}
 }
 
-// setAttempt records a client's call. The call acknowledges the blockers that were reported before it arrived.
+// setAttempt records a client's call.
 func (j *job) setAttempt(attempt clientAttempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.attempt = attempt
 	j.waiters = slices.DeleteFunc(j.waiters, func(a clientAttempt) bool { return !a.isWaiting() })
 	j.waiters = append(j.waiters, attempt)
-	j.latest.abandoned = false
-	j.latest.acknowledged = attempt.again
-	if j.reported != "" && attempt.waited.Elapsed() <= j.reportedAt.Elapsed() {
-		j.latest.acknowledged += "," + j.reported
-	}
 	j.wakeUp()
 }
 
@@ -323,27 +310,7 @@ func (j *job) hasWaiters() bool {
 	return slices.ContainsFunc(j.waiters, clientAttempt.isWaiting)
 }
 
-// setBlockers records the job's blockers. If they pause it, the waiting calls get their replies at once.
-func (j *job) setBlockers(blockers []approvals.Review) (paused bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.latest.blockers = blockers
-	paused = j.latest.isPaused()
-	for _, a := range j.waiters {
-		if paused && a.isWaiting() {
-			a.stopWaiting()
-		}
-	}
-	return paused
-}
-
-// setReported records that a reply has named these blockers.
-func (j *job) setReported(blockers []approvals.Review) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.reported = acknowledgmentOf(blockers...)
-	j.reportedAt = wait.Start()
-}
+func (j *job) wasReceivedHere() bool { return j.lastClientAttempt().waitCtx != nil }
 
 // refreshRequest applies r, which another goroutine has read, and wakes the job, if r shows that the request has been
 // approved or started in the meantime. It ignores any other r, which may be older than the job's own copy.

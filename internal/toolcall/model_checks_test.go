@@ -1,10 +1,13 @@
 package toolcall
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -16,18 +19,17 @@ func (h *history) checkStart(p *process, c *modelCall) {
 	if !p.active {
 		h.Errorf("T6: an idle session starts %d", c.n)
 	}
-	for _, other := range h.actions {
+	for _, other := range h.requests {
 		if other.executing && (other.process == p || time.Since(other.startedAt) < modelTimeout) {
 			h.Errorf("T1: %d starts while %d runs", c.n, other.n)
 		}
-		if !h.isQueuedBehind(c, other) {
-			continue
+		queuedAt := c.askedAt
+		if other.askedAt.After(c.askedAt) {
+			queuedAt = c.approvedAt
 		}
-		continuedWithout := func(earlier *modelCall) bool {
-			return earlier.hasAcknowledged(other) && !earlier.startedAt.IsZero() && earlier.startedAt.Before(c.askedAt)
-		}
-		if !c.hasAcknowledged(other) && !slices.ContainsFunc(h.actions, continuedWithout) {
-			h.Errorf("T5: %d starts, although %d hasn't succeeded, and the agent wasn't told", c.n, other.n)
+		endedAtTimeout := other.process != nil && other.process != p && queuedAt.Sub(other.startedAt) > modelTimeout
+		if h.isQueuedBehind(c, other) && !endedAtTimeout {
+			h.Errorf("T5: %s runs, although it was queued behind %s, which hasn't succeeded", c.id, other.id)
 		}
 	}
 }
@@ -38,7 +40,7 @@ func (h *history) isQueuedBehind(c, other *modelCall) bool {
 		return false
 	}
 	end := h.endOf(other)
-	if other.n < c.n {
+	if other.askedAt.Before(c.askedAt) {
 		return end.IsZero() || end.After(c.askedAt)
 	}
 	return !other.startedAt.IsZero() && (end.IsZero() || end.After(c.approvedAt))
@@ -46,6 +48,9 @@ func (h *history) isQueuedBehind(c, other *modelCall) bool {
 
 // endOf returns when a call ended, or zero. A tool doesn't notice if that happens while it awaits an answer.
 func (h *history) endOf(c *modelCall) time.Time {
+	if r := h.review(c.id); r.Status == rules.RequestWithdrawn {
+		return r.Events[len(r.Events)-1].At
+	}
 	if !c.endedAt.IsZero() || c.startedAt.IsZero() || c.executing {
 		return c.endedAt
 	}
@@ -60,22 +65,13 @@ func (h *history) endOf(c *modelCall) time.Time {
 	return end
 }
 
-// hasAcknowledged reports whether c was repeated after a reply that described what has happened to blocker.
-func (c *modelCall) hasAcknowledged(blocker *modelCall) bool {
-	at, found := c.acknowledged[blocker]
-	return found && !at.Before(blocker.startedAt) && (!at.Before(blocker.endedAt) || blocker.wasKilled())
-}
-
 func (c *modelCall) wasKilled() bool { return c.process != nil && c.process.lifetime.Err() != nil }
 
 func (h *history) checkReply(c *modelCall, r reply, sentAt time.Time) {
-	if r.id != c.id && !c.received {
-		h.Errorf("T2, T3: %d became the request %q before the agent had its tool's response", c.n, r.id)
-	}
 	if r.status == "succeeded" && !c.succeeded || r.status == "failed" {
 		h.Errorf("T3: %d is wrongly reported as %s", c.n, r.status)
 	}
-	if strings.Contains(r.text, "wasn't started") && !c.startedAt.IsZero() {
+	if strings.Contains(r.text, "didn't run") && !c.startedAt.IsZero() {
 		h.Errorf("T3: %d is wrongly reported as not started", c.n)
 	}
 	if strings.Contains(r.text, rules.ToolQuestion) && h.options.ForwardCancel && c.process.stoppedAt.IsZero() {
@@ -85,7 +81,7 @@ func (h *history) checkReply(c *modelCall, r reply, sentAt time.Time) {
 	// One reply can fall between the end of one call and the start of the next.
 	isNamed := func(other *modelCall) bool { return other != c && strings.Contains(r.text, other.id) }
 	switch {
-	case r.status != "approved" || slices.ContainsFunc(h.actions, isNamed):
+	case r.status != "approved" || slices.ContainsFunc(h.requests, isNamed):
 		c.silentAt = time.Time{}
 	case !c.silentAt.IsZero() && sentAt.After(c.silentAt):
 		h.Errorf("T1: %d waits, and its replies don't say for what", c.n)
@@ -96,26 +92,44 @@ func (h *history) checkReply(c *modelCall, r reply, sentAt time.Time) {
 
 // checkUnblockedCallsStarted checks that approved calls have started without a retry, unless they have a blocker.
 func (h *history) checkUnblockedCallsStarted() {
-	for _, c := range h.actions {
-		// Pawl can't know when a killed process's tool has ended.
+	for _, c := range h.requests {
+		// Pawl can't know when a killed process's tool has ended. To other processes, a tool ends at its timeout.
 		blocks := func(other *modelCall) bool {
-			return h.isQueuedBehind(c, other) || other.wasKilled() && !other.succeeded
+			timedOut := other.duration > modelTimeout || other.response == "question"
+			return h.isQueuedBehind(c, other) || other.wasKilled() && !other.succeeded ||
+				timedOut && other.succeeded && other.endedAt.After(c.askedAt)
 		}
-		if !c.approvedAt.IsZero() && c.startedAt.IsZero() && !slices.ContainsFunc(h.actions, blocks) {
+		isWanted := !c.approvedAt.IsZero() && h.review(c.id).Reason != "not wanted"
+		if isWanted && c.startedAt.IsZero() && !slices.ContainsFunc(h.requests, blocks) {
 			h.Errorf("T6: nothing blocks %d, but it hasn't started", c.n)
 		}
 	}
 }
 
-// repeatUntilStarted checks that an approved call runs if the agent keeps calling.
-func (h *history) repeatUntilStarted(c *modelCall) {
-	h.approveCall(c)
-	for attempts := 0; c.startedAt.IsZero(); attempts++ {
-		if attempts == 30 {
-			h.Errorf("T5: %d doesn't start, although the agent keeps calling", c.n)
+var suggestedCommand = regexp.MustCompile(`pawl (revoke|resolve) (\S+)`)
+
+// checkNewCallRuns checks that a new approved call runs, at the latest after the commands that its replies name.
+func (h *history) checkNewCallRuns() {
+	a, p := h.newAction(), pick(h, h.processes...)
+	for range 6 {
+		h.sendCall(p, a)
+		h.advance(0)
+		h.approveCall(a.latest)
+		h.advance(time.Minute)
+		if !a.latest.startedAt.IsZero() {
 			return
 		}
-		h.sendCall(pick(h, h.processes...), c)
-		h.advance(h.options.Wait)
+		switch command := suggestedCommand.FindStringSubmatch(a.reply); {
+		case command == nil:
+		case command[1] == "revoke":
+			h.revoke(command[2])
+		default:
+			failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "it hangs", MayStillRun: true}
+			_, err := h.bob(access.Operate).Resolve(h.Context(), command[2], failed)
+			h.record("resolving %s returns %v", command[2], err)
+			h.callOf(command[2]).canceledAt = time.Now()
+		}
+		h.advance(2 * time.Second)
 	}
+	h.Errorf("T1: the new call %d never runs; its last reply is: %s", a.n, a.reply)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -14,9 +13,10 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // This file generates histories of one agent's calls through several processes. model_checks_test.go compares them
@@ -30,22 +30,27 @@ const (
 	modelSteps   = 30
 )
 
-// A modelCall is one action of the agent. A zero time means that the event hasn't happened.
-type modelCall struct {
+// A modelAction is a tool call that the agent can send any number of times.
+type modelAction struct {
 	n        int
+	tool     string // "write", or "credit", which is auto-approved
 	duration time.Duration
 	response string // "success", "error", "lost", or "question", which succeeds after the answer
 
-	id                                      string
+	latest          *modelCall
+	question, reply string // from the latest replies
+}
+
+// A modelCall is one approval request for an action. A zero time means that the event hasn't happened.
+type modelCall struct {
+	*modelAction
+	id, operationID                         string
 	askedAt, approvedAt, startedAt, endedAt time.Time
 	process                                 *process  // where the tool started
 	canceledAt                              time.Time // when the client canceled the started tool
 	executing, succeeded                    bool
-	received                                bool // the agent has the tool's result or error
-
-	reported, acknowledged map[*modelCall]time.Time // when a reply named each blocker
-	token, question        string                   // from the latest replies
-	silentAt               time.Time                // when the last reply failed to explain a delay
+	received                                bool      // the agent has the tool's result or error
+	silentAt                                time.Time // when the last reply failed to explain a delay
 }
 
 // A process is a proxy with its own session.
@@ -55,16 +60,27 @@ type process struct {
 	kill      context.CancelFunc
 	active    bool // it has received a call
 	stoppedAt time.Time
-	waiting   map[*context.CancelFunc]*modelCall
+	waiting   map[*context.CancelFunc]*modelAction
 }
 
-// killableBackend saves no outcome after its process was killed.
-type killableBackend struct {
+// modelBackend records each new request, and saves no outcome after its process was killed.
+type modelBackend struct {
 	Backend
+	history  *history
 	lifetime context.Context
 }
 
-func (b killableBackend) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
+func (b modelBackend) Ask(ctx context.Context, ask api.Ask) (api.Waiting, error) {
+	b.history.mu.Lock()
+	defer b.history.mu.Unlock()
+	waiting, err := b.Backend.Ask(ctx, ask)
+	if r, readErr := b.Review(ctx, ask.ID, nil); readErr == nil && b.history.callOf(r.OperationID) == nil {
+		b.history.addCall(r)
+	}
+	return waiting, err
+}
+
+func (b modelBackend) ReportTask(ctx context.Context, id string, r api.TaskReport) (api.Operation, error) {
 	if b.lifetime.Err() != nil {
 		return api.Operation{}, rules.NotFound()
 	}
@@ -78,7 +94,9 @@ type history struct {
 	goroutines sync.WaitGroup
 
 	mu        sync.Mutex
-	actions   []*modelCall
+	actions   []*modelAction
+	turn      []*modelAction // what the agent last sent together
+	requests  []*modelCall
 	processes []*process
 }
 
@@ -106,12 +124,10 @@ func runHistory(w *fixture, seed uint64) {
 		h.advance(pick(h, 0, 0, time.Second, 3*time.Second, 8*time.Second))
 	}
 
-	h.sendCall(h.processes[0], h.newCall()) // so that one session isn't idle
+	h.sendCall(h.processes[0], h.newAction()) // so that one session isn't idle
 	h.advance(3 * time.Minute)
 	h.checkUnblockedCallsStarted()
-	for _, i := range h.random.Perm(len(h.actions)) {
-		h.repeatUntilStarted(h.actions[i])
-	}
+	h.checkNewCallRuns()
 	for _, p := range h.processes {
 		h.stopProcess(p, true)
 	}
@@ -133,59 +149,100 @@ func (h *history) record(format string, args ...any) {
 func (h *history) step() {
 	i := h.random.IntN(len(h.processes)) * h.random.IntN(2) // most calls go to the first process
 	p := h.processes[i]
-	switch roll := h.random.IntN(20); {
-	case len(h.actions) == 0 || roll < 5 && len(h.actions) < modelCalls:
-		h.sendCall(p, h.newCall())
-	case roll < 10:
-		h.approveCall(pick(h, h.actions...))
-	case roll < 14:
+	switch roll := h.random.IntN(24); {
+	case len(h.requests) == 0 || roll < 3 && len(h.actions) < modelCalls:
+		h.turn = []*modelAction{h.newAction(), h.newAction()}
+		h.sendTurn(p)
+	case roll < 11:
+		h.approveCall(pick(h, h.requests...).latest)
+	case roll < 14: // the agent ignores every warning
+		h.sendTurn(p)
+	case roll < 15: // it corrects the first call's arguments
+		h.turn[0] = h.newAction()
+		h.sendTurn(p)
+	case roll < 17:
 		h.sendCall(p, pick(h, h.actions...))
-	case roll < 18:
-		c := pick(h, h.actions...)
-		cancel := h.sendCall(p, c)
+	case roll < 19:
+		h.revoke(pick(h, h.requests...).id)
+	case roll < 22:
+		a := pick(h, h.actions...)
+		cancel := h.sendCall(p, a)
 		h.advance(0)
-		h.cancelCall(p, c, cancel)
+		h.cancelCall(p, a.latest, cancel)
 	default:
-		h.stopProcess(p, roll == 19)
+		h.stopProcess(p, roll == 23)
 		h.processes[i] = h.startProcess()
 	}
 }
 
-func (h *history) newCall() *modelCall {
-	c := &modelCall{
-		n:            len(h.actions),
-		duration:     pick(h, time.Millisecond, modelTimeout/2, 5*modelTimeout/2),
-		response:     pick(h, "success", "success", "success", "error", "lost", "question"),
-		askedAt:      time.Now(),
-		reported:     map[*modelCall]time.Time{},
-		acknowledged: map[*modelCall]time.Time{},
+func (h *history) sendTurn(p *process) {
+	for _, a := range h.turn {
+		h.sendCall(p, a)
+		h.advance(0)
 	}
-	c.id = must.Value(h.processes[0].holder.parseCall(Call{Params: c.params()})).name
-	h.actions = append(h.actions, c)
-	return c
 }
 
-func (c *modelCall) params() Object {
-	params := paramsOf("write", withRerun(c.token, fmt.Sprintf(`{"n":%d}`, c.n)))
-	if c.question != "" {
-		params["requestState"] = JSON(c.question)
+func (h *history) newAction() *modelAction {
+	a := &modelAction{
+		n:        len(h.actions),
+		tool:     pick(h, "write", "write", "credit"),
+		duration: pick(h, time.Millisecond, modelTimeout/2, 5*modelTimeout/2),
+		response: pick(h, "success", "success", "success", "error", "lost", "question"),
+	}
+	h.actions = append(h.actions, a)
+	return a
+}
+
+func (a *modelAction) params() Object {
+	params := paramsOf(a.tool, fmt.Sprintf(`{"amount":1,"n":%d}`, a.n))
+	if a.question != "" {
+		params["requestState"] = JSON(a.question)
 		params["inputResponses"] = []byte(`{"sure":{"action":"accept"}}`)
 	}
 	return params
 }
 
+func (h *history) addCall(r approvals.Review) {
+	a := h.actions[DecodeOrZero[int](Fields(DecodeOrZero[details](r.Details).Arguments)["n"])]
+	h.record("%d is requested as %s", a.n, r.ID)
+	if a.latest != nil && !a.latest.startedAt.IsZero() && !a.latest.received {
+		h.Errorf("T2, T3: %d became the request %q before the agent had its tool's response", a.n, r.ID)
+	}
+	a.latest = &modelCall{modelAction: a, id: r.ID, operationID: r.OperationID, askedAt: time.Now()}
+	a.question = ""
+	if r.Status == rules.RequestApproved {
+		a.latest.approvedAt = time.Now()
+	}
+	h.requests = append(h.requests, a.latest)
+}
+
+// callOf returns the call with this request ID or operation ID, or nil.
+func (h *history) callOf(id string) *modelCall {
+	for _, c := range h.requests {
+		if c.id == id || c.operationID == id {
+			return c
+		}
+	}
+	return nil
+}
+
 func (h *history) approveCall(c *modelCall) {
-	if c.approvedAt.IsZero() {
+	if h.review(c.id).Status == rules.RequestWaiting {
 		h.record("%d is approved", c.n)
 		c.approvedAt = time.Now()
 		h.approve(c.id)
 	}
 }
 
+func (h *history) revoke(id string) {
+	err := h.gate.Revoke(h.Context(), pawl.Grant{ID: id}, pawl.Revocation{By: "bob", Reason: "not wanted"})
+	h.record("revoking %s returns %v", id, err)
+}
+
 func (h *history) startProcess() *process {
-	p := &process{fixture: h.otherProcess(), waiting: map[*context.CancelFunc]*modelCall{}}
+	p := &process{fixture: h.otherProcess(), waiting: map[*context.CancelFunc]*modelAction{}}
 	p.lifetime, p.kill = context.WithCancel(h.Context())
-	p.wrap = func(b Backend) Backend { return killableBackend{Backend: b, lifetime: p.lifetime} }
+	p.wrap = func(b Backend) Backend { return modelBackend{Backend: b, history: h, lifetime: p.lifetime} }
 	p.setTool(func(ctx context.Context, params Object) (jsontext.Value, error) { return h.runTool(ctx, p, params) })
 	p.start()
 	p.holder.ClientConnected()
@@ -203,12 +260,11 @@ func (h *history) stopProcess(p *process, kill bool) {
 }
 
 // sendCall makes a call in the background, and returns its key in p.waiting.
-func (h *history) sendCall(p *process, c *modelCall) *context.CancelFunc {
+func (h *history) sendCall(p *process, c *modelAction) *context.CancelFunc {
 	h.record("%d is sent to %p", c.n, p)
 	ctx, cancel := context.WithCancel(h.Context())
 	p.active = true
 	p.waiting[&cancel] = c
-	maps.Copy(c.acknowledged, c.reported)
 	call := Call{Params: c.params()}
 	sentAt := time.Now()
 	h.goroutines.Go(func() {
@@ -223,35 +279,27 @@ func (h *history) sendCall(p *process, c *modelCall) *context.CancelFunc {
 	return &cancel
 }
 
-func (h *history) readReply(p *process, c *modelCall, r reply, sentAt time.Time) {
-	h.record("%d gets %s", c.n, r.text)
+func (h *history) readReply(p *process, a *modelAction, r reply, sentAt time.Time) {
+	h.record("%d gets %s", a.n, r.text)
+	a.reply = r.text
 	if state := DecodeOrZero[string](r.result["requestState"]); state != "" {
-		c.question = state
+		a.question = state
+	}
+	c := h.callOf(r.id)
+	if c == nil {
 		return
 	}
 	if p.stoppedAt.IsZero() {
 		h.checkReply(c, r, sentAt)
 	}
 	c.received = c.received || r.status == "succeeded" || strings.Contains(r.text, "To try once more")
-	token := acknowledgmentPattern.FindString(r.text)
-	if token == "" {
-		return
-	}
-	if c.n%2 == 0 { // the other calls are repeated unchanged
-		c.token = token
-	}
-	for _, other := range h.actions {
-		if strings.Contains(r.text, other.id) {
-			c.reported[other] = time.Now()
-		}
-	}
 }
 
 func (h *history) cancelCall(p *process, c *modelCall, cancel *context.CancelFunc) {
 	h.record("%d is canceled", c.n)
 	stopsTool := h.options.ForwardCancel && c.process == p && p.waiting[cancel] != nil
 	for other, waiter := range p.waiting {
-		stopsTool = stopsTool && (other == cancel || waiter != c)
+		stopsTool = stopsTool && (other == cancel || waiter != c.modelAction)
 	}
 	if stopsTool {
 		c.canceledAt = time.Now()
@@ -266,7 +314,7 @@ func (h *history) cancelCall(p *process, c *modelCall, cancel *context.CancelFun
 func (h *history) runTool(ctx context.Context, p *process, params Object) (jsontext.Value, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	c := h.actions[DecodeOrZero[int](Fields(params["arguments"])["n"])]
+	c := h.callOf(DecodeOrZero[string](Fields(params["_meta"])[MetaOperation]))
 	h.record("%d runs in %p for %v, with the response %s", c.n, p, c.duration, c.response)
 	if params["inputResponses"] == nil {
 		h.checkStart(p, c)

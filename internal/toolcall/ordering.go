@@ -2,11 +2,9 @@ package toolcall
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -14,8 +12,8 @@ import (
 //
 //  1. One caller's approved calls run one at a time, in the order in which they were requested [T1]. A job must hold
 //     its caller's turn, an in-process lock, to call a tool.
-//  2. A call that is queued behind an approved call (queue.go) starts only if that one succeeds, or if the agent calls
-//     again after it was told what happened (pause.go) [T5].
+//  2. A call that is queued behind an approved call (queue.go) starts only if that one succeeds. Otherwise, it is
+//     withdrawn (withdrawal.go) [T5].
 //  3. Otherwise, a call starts even if nobody is waiting, if necessary in another process (adoption.go) [T6].
 //
 // Processes share no lock. Instead, each has a job for the others' requests too, and derives the same order from their
@@ -30,21 +28,8 @@ func identityOf(r approvals.Review) identity {
 	return identity{identityProvider: r.IdentityProvider, tenant: r.Tenant, principal: r.For}
 }
 
-// isReady reports whether the job only awaits its turn, so that later jobs must wait for it. Behind a job that is due
-// but not ready, they are paused instead, because they could otherwise wait until its grant expires.
-func (s jobStatus) isReady() bool {
-	return isDue(s.request) && !s.abandoned && !s.isPaused() && s.canProgress()
-}
-
-// isBusy reports whether the job's tool is running, so that all other jobs must wait for it. A tool that awaits the
-// user's answer pauses them instead, because the client may have dropped the question.
-func (s jobStatus) isBusy() bool {
-	return !s.awaitingInput && (s.overdue || isRunning(s.request) && s.canProgress())
-}
-
-func (s jobStatus) canProgress() bool {
-	return s.lastErr == nil || rules.IsTemporary(s.lastErr) || rules.IsSetupError(s.lastErr)
-}
+// isBusy reports whether the job's tool is running, so that all other jobs must wait for it.
+func (s jobStatus) isBusy() bool { return s.overdue || isRunning(s.request) }
 
 // findAwaited returns a request that j must wait for, or nil. jobs are its caller's, in order. A request's status comes
 // from q if it is there, and otherwise from its job's last poll.
@@ -58,8 +43,8 @@ func findAwaited(j *job, jobs []*job, q queue) (awaited *approvals.Review) {
 		switch {
 		case i != position && s.isBusy():
 			return new(s.request)
-		case i < position && awaited == nil && s.isReady():
-			awaited = new(s.request)
+		case i < position && awaited == nil && isDue(s.request) && isDue(j.status().request):
+			awaited = cmp.Or(s.blocker, new(s.request))
 		}
 	}
 	return awaited
@@ -70,17 +55,21 @@ func (h *Holder) requestAheadOf(j *job) *approvals.Review {
 	if !isDue(j.status().request) {
 		return nil
 	}
-	return findAwaited(j, h.jobsOf(j.caller), nil)
+	return cmp.Or(findAwaited(j, h.jobsOf(j.caller), nil), j.status().blocker)
 }
 
 // jobsOf returns a caller's jobs, oldest request first.
 func (h *Holder) jobsOf(caller identity) []*job {
+	return h.sortedJobs(func(j *job) bool { return j.caller == caller })
+}
+
+func (h *Holder) sortedJobs(include func(*job) bool) []*job {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var jobs []*job
 	askedAt := map[*job]int64{}
 	for _, j := range h.jobs {
-		if j.caller == caller {
+		if include(j) {
 			jobs = append(jobs, j)
 			askedAt[j] = j.status().request.AskedAt.UnixMicro()
 		}
@@ -117,14 +106,12 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 // isNext reports whether the first two rules let j start. Jobs poll independently, and another process may have
 // received a call since the last scan, so isNext consults the store before it returns true.
 func (h *Holder) isNext(j *job) (bool, error) {
-	if h.staysPaused(j) {
-		return false, nil
-	}
+	var blocker *approvals.Review
+	defer j.update(func(s *jobStatus) { s.blocker = blocker })
 	if findAwaited(j, h.jobsOf(j.caller), nil) != nil {
-		j.setBlockers(nil)
 		return false, nil
 	}
-	q, err := h.scanQueue(j)
+	q, _, err := h.withdrawBlocked(h.lifetime, j, false)
 	if err != nil {
 		return false, err
 	}
@@ -132,14 +119,12 @@ func (h *Holder) isNext(j *job) (bool, error) {
 	current, found := q[j.operationID]
 	hasChanged := found && current.Status != call.Status // for example, another process has started it
 	if hasChanged || findAwaited(j, h.jobsOf(j.caller), q) != nil {
-		j.setBlockers(nil)
 		return false, nil
 	}
-	if paused := j.setBlockers(q.blockersOf(call)); paused {
-		h.endTurn(j)
-		return false, nil
+	if blockers := q.blockersOf(call); len(blockers) > 0 && isDue(call) {
+		blocker = &blockers[0]
 	}
-	return true, nil
+	return blocker == nil, nil
 }
 
 // claimTurn gives j its caller's turn, regardless of order. It returns false if the turn is taken.
@@ -153,16 +138,6 @@ func (h *Holder) claimTurn(j *job) bool {
 	return true
 }
 
-// resumeTurn reacquires the turn for a job whose tool has already started. It returns false if ctx ends first.
-func (h *Holder) resumeTurn(ctx context.Context, j *job) bool {
-	for !h.claimTurn(j) {
-		if !wait.Sleep(ctx, heldPollInterval) {
-			return false
-		}
-	}
-	return true
-}
-
 // endTurn releases the turn if j holds it, and wakes the caller's next job that is ready to run.
 func (h *Holder) endTurn(j *job) {
 	h.mu.Lock()
@@ -170,13 +145,9 @@ func (h *Holder) endTurn(j *job) {
 		delete(h.running, j.caller)
 	}
 	h.mu.Unlock()
-	for _, next := range h.jobsOf(j.caller) {
-		if !next.status().isReady() {
-			continue
-		}
-		if next != j {
-			next.wakeUp()
-		}
-		return
+	jobs := h.jobsOf(j.caller)
+	i := slices.IndexFunc(jobs, func(next *job) bool { return isDue(next.status().request) })
+	if i >= 0 && jobs[i] != j {
+		jobs[i].wakeUp()
 	}
 }

@@ -124,7 +124,16 @@ func TestCallThatCannotRunBlocksNoOtherCallForever(t *testing.T) { // [T1]
 				w.advanceTime(5 * time.Second)
 				w.setTool(nil)
 				if strings.HasPrefix(name, "its tool") { // the first call is approved and hasn't ended
-					w.wantText(w.call("approved", "credit", `{"amount":1}`).text, id)
+					text := w.call("approved", "credit", `{"amount":1}`).text
+					w.wantText(text, id)
+					w.advanceTime(5 * time.Minute)
+					if w.review(id).Status == "approved" {
+						w.wantText(text, "pawl revoke "+id)
+						revocation := pawl.Revocation{By: "bob", Reason: "the tool is gone"}
+						w.equal("the error", w.gate.Revoke(w.Context(), pawl.Grant{ID: id}, revocation), nil)
+						w.advanceTime(time.Minute)
+					}
+					w.wantText(w.call("withdrawn", "credit", `{"amount":1}`).text, id)
 				}
 				w.call("succeeded", "credit", `{"amount":1}`)
 			})

@@ -99,7 +99,7 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 	if errors.Is(res.err, ErrNotSent) && !res.continued {
 		return
 	}
-	if j.dialog.declined.Load() && isResult(Fields(res.result)) {
+	if j.dialog.wasDeclined() && isResult(Fields(res.result)) {
 		res.result = withField(res.result, "isError", JSON(true))
 	}
 	rpcErr, _ := errors.AsType[*Error](res.err)
@@ -147,13 +147,13 @@ func (h *Holder) classifyResult(j *job, calledBefore bool, res callResult) api.O
 		return newOutcome(api.Unknown, lostResponse)
 	case res.err != nil:
 		return newOutcome(api.NeedsReconciliation, lostResponse)
-	case DecodeOrZero[bool](members["isError"]) && j.dialog.declined.Load():
+	case DecodeOrZero[bool](members["isError"]) && j.dialog.wasDeclined():
 		return newOutcome(failure, rules.ToolDeclined+textOf(members))
 	case DecodeOrZero[bool](members["isError"]):
 		return newOutcome(failure, rules.ToolError+textOf(members))
 	case !isResult(members):
 		return newOutcome(api.NeedsReconciliation, "the MCP server answered with something other than a tool's result")
-	case j.dialog.declined.Load(): // the tool may have stopped, or may have continued without the answer
+	case j.dialog.wasDeclined(): // the tool may have stopped, or may have continued without the answer
 		return newOutcome(api.NeedsReconciliation, rules.ToolDeclined+textOf(members))
 	}
 	result := strings.ToValidUTF8(string(res.result), "\ufffd")
@@ -224,25 +224,19 @@ func asksForInput(result Object) bool {
 	return DecodeOrZero[Object](result["inputRequests"]) != nil || DecodeOrZero[string](result["requestState"]) != ""
 }
 
-// relayQuestion sends a tool's question to the client, and adds the answer to params. It releases the job's turn while
-// it waits, so that a question that the client has dropped doesn't block the caller's other calls forever.
+// relayQuestion sends a tool's question to the client, and adds the answer to params.
 func (h *Holder) relayQuestion(ctx context.Context, j *job, question, params Object) error {
 	params["requestState"] = question["requestState"]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.lifetime, cancel)() // no answer can come after Close
-	j.update(func(s *jobStatus) { s.awaitingInput = true })
-	defer j.update(func(s *jobStatus) { s.awaitingInput = false })
-	h.endTurn(j)
 	answer, err := j.dialog.askClient(ctx, j.operationID, question)
 	if err != nil {
 		return err
 	}
-	if !h.resumeTurn(ctx, j) {
-		return errNoAnswer
-	}
-	for _, response := range Fields(answer["inputResponses"]) {
-		RecordAnswer(ctx, response)
+	responses := Fields(answer["inputResponses"])
+	for key, request := range DecodeOrZero[map[string]Object](question["inputRequests"]) {
+		RecordAnswer(ctx, DecodeOrZero[string](request["method"]), Fields(request["params"]), responses[key])
 	}
 	params["inputResponses"] = answer["inputResponses"]
 	maps.DeleteFunc(params, func(_ string, v jsontext.Value) bool { return v == nil })

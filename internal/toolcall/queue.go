@@ -30,15 +30,14 @@ const (
 	queueLookback      = 10 // the finished requests to read that are older than the call
 )
 
-// readQueue returns the newest requests that have the same caller and server as call, and one of the given kinds. It
-// continues until it has one that ran before call was requested, which wasOvertaken needs.
+// readQueue returns the newest requests that have the same caller and server as call, and one of the given kinds.
 func readQueue(
 	ctx context.Context, list Lister, reader *api.Caller, call approvals.Review, kinds []string,
 ) (queue, error) {
 	q := queue{}
 	server := serverOf(call)
 	f := approvals.Filter{Kinds: kinds, For: call.For, Limit: queuePageSize}
-	finished, hasEarlierRun := 0, false
+	finished := 0
 	for range maxQueuePages {
 		page, err := list(ctx, f, reader)
 		if driver.ClassOf(err) == driver.ErrInvalid && f.For != "" { // an older server lacks this filter
@@ -49,16 +48,14 @@ func readQueue(
 			return nil, err
 		}
 		for _, r := range page.Approvals {
-			isEarlier := !inProgress(r) && r.AskedAt.Before(call.AskedAt) && !endOf(r).After(call.AskedAt)
-			if isEarlier {
+			if !inProgress(r) && r.AskedAt.Before(call.AskedAt) && !endOf(r).After(call.AskedAt) {
 				finished++
 			}
 			if identityOf(r) == identityOf(call) && rules.IsToolKind(r.Kind) && serverOf(r) == server {
 				q[r.OperationID] = r
-				hasEarlierRun = hasEarlierRun || isEarlier && hasStarted(r)
 			}
 		}
-		if finished >= queueLookback && hasEarlierRun || page.Next == "" {
+		if finished >= queueLookback || page.Next == "" {
 			break
 		}
 		f.Cursor = page.Next
@@ -69,10 +66,19 @@ func readQueue(
 
 func serverOf(r approvals.Review) string { return DecodeOrZero[details](r.Details).Server }
 
+func (q queue) sorted() []approvals.Review { return slices.SortedFunc(maps.Values(q), compareAskedAt) }
+
+func compareAskedAt(a, b approvals.Review) int { return a.AskedAt.Compare(b.AskedAt) }
+
 // blockersOf returns the approved calls that call is queued behind and that haven't succeeded, oldest first.
-func (q queue) blockersOf(call approvals.Review) []approvals.Review {
-	all := slices.SortedFunc(maps.Values(q), func(a, b approvals.Review) int { return a.AskedAt.Compare(b.AskedAt) })
-	return slices.DeleteFunc(all, func(r approvals.Review) bool { return !q.blocks(r, call) })
+func (q queue) blockersOf(call approvals.Review) (blockers []approvals.Review) {
+	for _, r := range q {
+		if q.blocks(r, call) {
+			blockers = append(blockers, r)
+		}
+	}
+	slices.SortFunc(blockers, compareAskedAt)
+	return blockers
 }
 
 // blocks reports whether call, whose tool hasn't been called, is queued behind r, and r hasn't succeeded.
@@ -85,25 +91,9 @@ func (q queue) blocks(r, call approvals.Review) bool {
 	case !hasStarted(r) && !r.AskedAt.Before(call.AskedAt):
 		return false
 	case r.AskedAt.After(call.AskedAt): // r started first, for example because it was approved first
-		return !endedBefore(r, approvedAt(call))
+		return wasApproved(call) && !q.endedBefore(r, approvedAt(call))
 	}
-	return !endedBefore(r, call.AskedAt) && !q.wasOvertaken(r, call.AskedAt)
-}
-
-// wasOvertaken reports whether a call that r had blocked in its current state was run to its end before t. That proves
-// that the agent has chosen to continue without r. Otherwise, an abandoned request would block every new call.
-func (q queue) wasOvertaken(r approvals.Review, t time.Time) bool {
-	if hasStarted(r) && inProgress(r) { // no timestamp shows since when it has been in this state
-		return false
-	}
-	since := cmp.Or(r.EndedAt, approvedAt(r))
-	for _, later := range q {
-		ranBefore := hasStarted(later) && !inProgress(later) && cmp.Or(endOf(later), later.AskedAt).Before(t)
-		if ranBefore && later.AskedAt.After(since) {
-			return true
-		}
-	}
-	return false
+	return !q.endedBefore(r, call.AskedAt)
 }
 
 // isDue reports whether a request is approved and its tool hasn't been called. That includes an operation whose owner
@@ -113,7 +103,9 @@ func isDue(r approvals.Review) bool {
 }
 
 // hasStarted reports whether a request's tool may have been called.
-func hasStarted(r approvals.Review) bool { return statusOf(r) != 0 && !isDue(r) }
+func hasStarted(r approvals.Review) bool {
+	return statusOf(r) != 0 && !isDue(r) && failedCallOf(r) == ""
+}
 
 // isRunning reports whether a process has started a request's operation, and hasn't reported on it. If that process has
 // crashed, this remains true until the lease expires.
@@ -153,7 +145,19 @@ func endOf(r approvals.Review) time.Time {
 	return cmp.Or(r.EndedAt, r.SettledAt)
 }
 
-// endedBefore reports whether a request is known to have ended before t.
-func endedBefore(r approvals.Review, t time.Time) bool {
-	return !inProgress(r) && !isOverdue(r) && !endOf(r).IsZero() && endOf(r).Before(t)
+// hasEnded reports whether a request can no longer be waited for. An overdue call has ended if it has an end time.
+func hasEnded(r approvals.Review) bool {
+	return !inProgress(r) && !(isOverdue(r) && r.EndedAt.IsZero())
+}
+
+// endedBefore reports whether a request is known to have ended before t. If an older server doesn't report the time, a
+// withdrawal that r has caused is the only evidence. Without it, r would block every new call.
+func (q queue) endedBefore(r approvals.Review, t time.Time) bool {
+	if !hasEnded(r) || !endOf(r).IsZero() {
+		// Owed withdrawals are stored just before a new request, possibly within one tick of the clock.
+		return hasEnded(r) && (endOf(r).Before(t) || endOf(r).Equal(t) && failedCallOf(r) != "")
+	}
+	return slices.ContainsFunc(q.sorted(), func(later approvals.Review) bool {
+		return failedCallOf(later) == cmp.Or(failedCallOf(r), r.ID) && cmp.Or(endOf(later), t).Before(t)
+	})
 }

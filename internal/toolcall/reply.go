@@ -2,6 +2,7 @@ package toolcall
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -84,10 +85,12 @@ func (h *Holder) buildReply(input replyInput) agentReply {
 	switch status := statusOf(input.request); {
 	case status == driver.Succeeded:
 		a = h.buildSuccessReply(input)
-	case input.isPaused():
-		a.note = describePaused(input.jobStatus)
+	case failedCallOf(input.request) != "":
+		a.note = fmt.Sprintf("the request %s didn't run. %s. If it depends on that work, get that done first. "+
+			"Calling again submits it as a new request.", input.request.ID, input.request.Reason)
 	case input.awaited != nil && isDue(input.request):
-		a.note = h.describeQueued(input.request, *input.awaited)
+		a.note = fmt.Sprintf("not done yet. The request %s is approved, and %s Never run that command yourself. %s",
+			input.request.ID, describeBlocker(*input.awaited), callAgain)
 	case input.isUnfinished():
 		a.note = h.describePending(input.request)
 	default:
@@ -145,19 +148,58 @@ func (h *Holder) describePending(r approvals.Review) string {
 		r.ID, h.directionsForUser("approve or deny", "requests", r), callAgain, warningOf(r))
 }
 
-// describeQueued returns the note for an approved call that waits for its turn.
-func (h *Holder) describeQueued(r, awaited approvals.Review) string {
-	note := fmt.Sprintf("not done yet. The request %s is approved, and is queued behind %s. %s",
-		r.ID, describeBlockers(awaited), callAgain)
-	if isRunning(awaited) {
-		note += fmt.Sprintf(" If the other call's process was killed, the wait ends soon after its timeout of %v.",
-			h.options.Timeout)
+// ExplainDelay returns a note that tells the user why an approved tool call hasn't started, and what to do. It returns
+// "" for any other request. list must be able to read the requester's other calls on behalf of reader.
+func ExplainDelay(ctx context.Context, list Lister, reader *api.Caller, call approvals.Review) string {
+	if !rules.IsToolKind(call.Kind) || !isDue(call) {
+		return ""
 	}
-	if isOverdue(awaited) {
-		note += " If the other call hangs, resolving it stops it. " +
-			h.directionsForUser("resolve", "operations", awaited)
+	q, err := readQueue(ctx, list, reader, call, nil)
+	if err != nil {
+		text, _ := explainError(err)
+		return fmt.Sprintf("The calls that this one may be queued behind can't be read: %s.", text)
 	}
-	return note
+	blockers := q.blockersOf(call)
+	if len(blockers) == 0 {
+		return "No recent call that you can read blocks this one. If its agent has exited, start the agent, " +
+			"and have it repeat the call. To keep it from running, use pawl revoke."
+	}
+	return "This call " + describeBlocker(blockers[0])
+}
+
+// describeBlocker names the request that a call is queued behind, and the command that ends it.
+func describeBlocker(r approvals.Review) string {
+	text := fmt.Sprintf("is queued behind the request %s, which %s. Unless that call succeeds, this one is withdrawn.",
+		r.ID, describeState(r))
+	switch {
+	case r.Status == rules.RequestApproved && r.Tenant == "":
+		return text + " If that call never starts, the user can run `pawl revoke " + r.ID + " --reason TEXT`."
+	case r.Status == rules.RequestApproved:
+		return text + " If that call never starts, the user can run pawl revoke with its ID and --tenant."
+	case inProgress(r) || isOverdue(r):
+		return text + " If that call is stuck after its timeout, the user can check that it had no effect, and run " +
+			"`pawl resolve " + r.OperationID + " failed --may-still-run --reason TEXT`."
+	}
+	return text
+}
+
+// describeState quotes no reason, which could contain a tool's text.
+func describeState(r approvals.Review) string {
+	switch {
+	case isDue(r):
+		return "is approved but hasn't run"
+	case isRunning(r):
+		return "has started, and may still be running or waiting for the user's answer"
+	case isOverdue(r):
+		return "has exceeded its timeout, and may still be running or waiting for the user's answer"
+	case statusOf(r) == 0 || statusOf(r) == driver.Failed:
+		return rules.StatusPhrase(r.Status, false)
+	case r.Reason == canceledReason:
+		return "was canceled while it ran"
+	case rules.IsToolAnswer(r.Reason):
+		return "didn't report success"
+	}
+	return "has an unknown outcome"
 }
 
 // describeUnsuccessful returns the note for a request that has ended without a known success.
@@ -166,6 +208,8 @@ func (h *Holder) describeUnsuccessful(input replyInput) string {
 	case r.Status == rules.RequestExpired:
 		return fmt.Sprintf("the request %s has expired, because %s. It wasn't denied, and nothing ran. "+
 			"To request approval again, call again with the same arguments.", r.ID, r.Reason)
+	case r.Status == rules.RequestDenied && r.Reason != "": // the reason can ask for another approach
+		return fmt.Sprintf("the request %s was denied, and nothing ran: %q. %s", r.ID, r.Reason, input.rerunHint())
 	case r.Status == rules.RequestDenied || r.Status == rules.RequestWithdrawn:
 		return fmt.Sprintf("the request %s was %s, and nothing ran: %q. "+
 			"Don't try to get the same effect in another way. %s",

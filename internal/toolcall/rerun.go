@@ -56,6 +56,7 @@ func (s successor) note() string {
 // error from the tool. Otherwise, it needs a later request in these cases:
 //   - The call names r in its pawl_again argument.
 //   - r has expired, or its outcome is known and was delivered at least RepeatWithin ago.
+//   - Pawl has withdrawn r, and a reply has said so.
 //   - Another process has already created the next request.
 //   - r's outcome was delivered, and is outdated.
 func (h *Holder) successorOf(
@@ -75,7 +76,7 @@ func (h *Holder) successorOf(
 	}
 	delivered, age := h.deliveryOf(r, state)
 	tooOld := r.Status == rules.RequestExpired || delivered && age >= h.options.RepeatWithin
-	if !unknown && (call.again == r.ID || tooOld) {
+	if !unknown && (call.again == r.ID || tooOld || delivered && failedCallOf(r) != "") {
 		return h.planRerun(ctx, call.action, r)
 	}
 	superseded = call.again == r.ID
@@ -95,7 +96,8 @@ func (h *Holder) deliveryOf(r approvals.Review, state api.Resumed) (delivered bo
 		return false, 0
 	}
 	status := statusOf(r)
-	if status == driver.Failed || status == driver.Revoked || status == 0 { // a new request can't be a second run
+	hadNoEffect := status == driver.Failed || status == driver.Revoked || status == 0
+	if hadNoEffect && failedCallOf(r) == "" { // a new request can't be a second run
 		return true, time.Duration(state.SettledFor) * time.Millisecond
 	}
 	if state.DeliveredFor != nil {

@@ -68,6 +68,9 @@ func (h *Holder) resubmitNewest(ctx context.Context, a action) (int, approvals.R
 	if err := h.awaitScan(ctx); err != nil {
 		return 0, approvals.Review{}, err
 	}
+	if err := h.withdrawBeforeRequest(ctx, a.from); err != nil {
+		return 0, approvals.Review{}, err
+	}
 	if err := h.lookUpNumbers(ctx, a); err != nil {
 		return 0, approvals.Review{}, err
 	}
@@ -140,9 +143,13 @@ func (h *Holder) createRequest(
 	if err != nil {
 		return approvals.Review{}, err
 	}
+	failedCall, err := h.failedCallNote(ctx, call.action, next.previous)
+	if err != nil {
+		return approvals.Review{}, err
+	}
 	ask.Why = whyOf(
 		next.warning(),
-		next.note()+foreignRequestNote(elsewhere)+droppedMetaNote(call.droppedMeta),
+		failedCall+next.note()+foreignRequestNote(elsewhere)+droppedMetaNote(call.droppedMeta),
 		h.options.Origin,
 	)
 	r, err := h.submitRequest(ctx, call.action, ask)

@@ -194,9 +194,9 @@ func (h *Holder) lookUpNumbers(ctx context.Context, a action) error {
 }
 
 // scanQueue returns the current state of the requests that can keep j from starting, and starts any missing jobs.
-func (h *Holder) scanQueue(j *job) (queue, error) {
+func (h *Holder) scanQueue(ctx context.Context, j *job) (queue, error) {
 	call := j.status().request
-	q, err := readQueue(h.lifetime, h.backend.Reviews, nil, call, h.options.kinds())
+	q, err := readQueue(ctx, h.backend.Reviews, nil, call, h.options.kinds())
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (h *Holder) scanQueue(j *job) (queue, error) {
 		if found || !inProgress(known) && !q.blocks(known, call) {
 			continue
 		}
-		r, err := h.backend.Review(h.lifetime, known.OperationID, j.from.Caller)
+		r, err := h.backend.Review(ctx, known.OperationID, j.from.Caller)
 		if isNotFound(err) {
 			continue
 		}
@@ -242,14 +242,15 @@ func (h *Holder) knownRequests(caller identity) (known []approvals.Review) {
 }
 
 // recordIfUnsuccessful remembers an approved call that has ended without a success, and so has no job anymore.
-func (h *Holder) recordIfUnsuccessful(r approvals.Review) {
+func (h *Holder) recordIfUnsuccessful(r approvals.Review) (recorded bool) {
 	if inProgress(r) || !wasApproved(r) || statusOf(r) == driver.Succeeded {
-		return
+		return false
 	}
 	r.Details = nil // they can be large
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.unsuccessful[r.OperationID] = r
+	return true
 }
 
 // pruneUnsuccessful forgets the calls that ended before any request in progress was made. Call it after a scan.

@@ -11,8 +11,8 @@
 //   - A retry is an identical call that maps to an existing approval request. A rerun is one that creates a new
 //     request.
 //   - A job is the goroutine that polls one approval request, and calls the tool after the approval.
-//   - A call's blockers are the approved calls that it is queued behind and that haven't succeeded. It is paused if it
-//     needs the agent's acknowledgment to start without them. ordering.go has the rules.
+//   - A call's blockers are the approved calls that it is queued behind and that haven't succeeded. ordering.go has
+//     the rules.
 //   - A call is overdue if its tool was left running at the timeout, as Options.ForwardCancel requires.
 //   - An exempt tool ("free" in the API) needs no approval, and its calls aren't recorded.
 //   - A host is an application that runs an agent and acts as its MCP client.
@@ -45,6 +45,8 @@ type Backend interface {
 	Ask(context.Context, api.Ask) (api.Waiting, error)
 	// Annotate records a fact about the client of an existing request's call.
 	Annotate(context.Context, api.Ask, api.Annotation) (api.Waiting, error)
+	// Withdraw ends a request whose action hasn't started.
+	Withdraw(context.Context, api.Withdrawal) (approvals.Review, error)
 	// Review returns one approval request.
 	Review(ctx context.Context, id string, c *api.Caller) (approvals.Review, error)
 	// Reviews lists approval requests.

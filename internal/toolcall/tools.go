@@ -21,8 +21,7 @@ type tool struct {
 }
 
 // againArgument is the extra tool argument with which an agent requests a rerun of an identical call. Its value is the
-// earlier request's ID, so that retrying the rerun doesn't create a third request. For a paused call, its value is an
-// acknowledgment token.
+// earlier request's ID, so that retrying the rerun doesn't create a third request.
 const againArgument = "pawl_again"
 
 // Limits on reading a server's tool list.

@@ -73,7 +73,7 @@ func TestEscStopsTheQueuedCall(t *testing.T) {
 	u.eventually("the copy", func() bool { return u.calls() != "" })
 	must.Value(keyboard.Write([]byte("\x1b")))
 	u.eventually("the note about the canceled copy", func() bool {
-		return strings.Contains(string(u.pawl("approvals", requests[1].ID)), requests[0].ID+", which was canceled")
+		return strings.Contains(u.requests()[1].Reason, requests[0].ID+", which was canceled")
 	})
 
 	u.model.setScript(runOnce("delete"))

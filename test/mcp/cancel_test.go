@@ -82,7 +82,7 @@ func TestOverdueToolDoesNotBlockShutdown(t *testing.T) {
 	})
 }
 
-func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
+func TestStoppingAToolWithdrawsTheCallBehindIt(t *testing.T) { // [T5]
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.clearConfig()
 		w.options.ForwardCancel = true
@@ -98,9 +98,10 @@ func TestStoppingAToolPausesTheCallBehindIt(t *testing.T) { // [T5]
 			_, _ = a.CallTool(ctx, &mcp.CallToolParams{Name: createTool, Arguments: json.RawMessage(creditArgs)})
 			return w.events.has("canceled")
 		})
-		w.wantText(a.retryUntil("approved", createTool, `{}`).text, first, "was canceled", "call again")
-		w.wantText(w.runPawl(0, "approvals", second), first, "was canceled", "pawl revoke")
+		w.wantText(a.retryUntil("withdrawn", createTool, `{}`).text, first, "was canceled", "didn't run")
+		w.wantText(w.runPawl(0, "approvals", second), first, "was canceled")
 		w.wantCalls(1)
+		w.wantText(w.runPawl(0, "approve", a.call("waiting", createTool, `{}`).id), first, "needs_reconciliation")
 		a.retryUntil("succeeded", createTool, `{}`)
 	})
 }
@@ -134,7 +135,7 @@ func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
 				onReport()
 			}
 		}))
-		w.wantText(a.retryUntil("approved", createTool, `{"amount":"2.00"}`).text, "wasn't started")
+		w.wantText(a.retryUntil("withdrawn", createTool, `{"amount":"2.00"}`).text, "didn't run")
 		w.wantCalls(1)
 	})
 }

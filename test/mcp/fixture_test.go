@@ -322,7 +322,8 @@ func (w *fixture) agent() *agent {
 // activeAgent returns a new agent that has made an unrelated call, so that its session adopts older calls.
 func (w *fixture) activeAgent() *agent {
 	a := w.agent()
-	a.call("waiting", createTool, `{"account":"unrelated"}`)
+	_, err := a.try(createTool, `{"account":"unrelated"}`) // it waits, or is withdrawn behind an interrupted call
+	w.must(err)
 	return a
 }
 

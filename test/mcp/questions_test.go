@@ -134,7 +134,7 @@ func TestProxyRespondsForADisconnectedClient(t *testing.T) {
 		w.approve(id)
 		w.await(&w.calls, createTool)
 		disconnect()
-		w.awaitStatus("succeeded", id)
+		w.awaitStatus("needs_reconciliation", id) // nobody accepted the question
 		w.wantText(w.events.String(),
 			`"id":"elicitation/create","error"`, `"id":"ping","result":{}`, `"id":"roots/list","error"`)
 	})
@@ -200,8 +200,7 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 		p.initSession()
 		w.wantText(p.readLine(), "roots/list")
 		p.send(request("tools/call", `{"name":"create_credit","arguments":{"account":"unrelated"}}`))
-		w.awaitStatus("admitted", id)
-		time.Sleep(300 * time.Millisecond) // a slow client
+		time.Sleep(7 * time.Second) // a slow client, which responds only after the proxy has adopted the call
 		fmt.Fprintln(p.in, projectRoots)
 		w.awaitStatus("succeeded", id)
 	})
@@ -252,8 +251,8 @@ func TestDeclinedQuestionIsNoSuccess(t *testing.T) { // [T2]
 	})
 }
 
-func TestAdoptedCallHasTheConnectedClientsCapabilities(t *testing.T) { // [T6]
-	eachMode(t, []string{"stdio to command", "listen to command"}, func(w *fixture) {
+func TestAdoptedCallHasTheStatelessClientsCapabilities(t *testing.T) { // [T6]
+	eachMode(t, []string{"listen to command"}, func(w *fixture) {
 		a := w.agent()
 		id := a.call("waiting", createTool, creditArgs).id
 		a.stop()
@@ -261,5 +260,35 @@ func TestAdoptedCallHasTheConnectedClientsCapabilities(t *testing.T) { // [T6]
 		w.approve(id)
 		w.awaitStatus("succeeded", id)
 		w.wantText(w.calls.String(), `"elicitation"`)
+	})
+}
+
+func TestAdoptedCallRunsInItsOwnServerProcess(t *testing.T) { // [T6]
+	eachMode(t, []string{"stdio to command", "stdio to command, old"}, func(w *fixture) {
+		a := w.agent()
+		id := a.call("waiting", createTool, creditArgs).id
+		a.stop()
+		w.activeAgent()
+		started := len(w.environment.all())
+		w.approve(id)
+		w.awaitStatus("succeeded", id)
+		w.equal("the server processes", len(w.environment.all()), started+1)
+	})
+}
+
+func TestQuestionWithoutAnAnswerIsNoSuccess(t *testing.T) { // [T2]
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.useScript(func(m rpc, send func(string)) {
+			if m.Method == "tools/call" { // as if the server's own timeout had passed
+				send(serverRequest("elicitation/create"))
+				send(m.answer(result(paidResult)))
+			}
+		})
+		p := w.proxy()
+		p.initSession()
+		w.wantText(p.send(callOf(createTool)), "waiting")
+		id := w.requests()[0].ID
+		w.approve(id)
+		w.awaitStatus("needs_reconciliation", id)
 	})
 }

@@ -71,13 +71,13 @@ func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out 
 	if err != nil {
 		return err
 	}
-	// Calls adopted from other processes run in the client's session, or in the proxy's own if no client connects.
+	// Adopted calls run in the proxy's own session, because the client's has state, such as a browser's page [T6].
 	ownSessions := &sessionPool{holder: h, target: t}
 	h.Start(pinServerPerCall(func(ctx context.Context) (toolcall.Server, error) {
 		if sess.awaitClient(ctx) {
-			return sess.readyServer(), nil
+			sess.conn.serverRequests.awaitRoots(ctx)
 		}
-		return ownSessions.serverWithoutClient(ctx, nil)
+		return ownSessions.serverWithoutClient(ctx, sess.conn.serverRequests.lastRoots())
 	}))
 	go func() {
 		defer stop()
@@ -86,7 +86,7 @@ func Serve(ctx context.Context, h *toolcall.Holder, t Target, in io.Reader, out 
 	defer context.AfterFunc(sess.conn.lifetime, stop)()
 	select {
 	case <-sess.ready:
-		ownSessions.closeSessions(nil) // the client's session takes over
+		ownSessions.closeSessions(nil) // they lack the client's roots
 	case <-serving.Done():
 	}
 	<-serving.Done()

@@ -31,8 +31,16 @@ type serverRequest struct {
 	id         jsontext.Value // the ID that the client sees
 	serverID   jsontext.Value // nil if the server's session has expired
 	method     string
+	params     toolcall.Object
 	receivedAt time.Time
 	sources    []context.Context // of the tool calls that may have caused the request
+}
+
+// recordAnswer passes the client's result, or nil if there is none, to the calls that may have caused the request.
+func (req serverRequest) recordAnswer(result jsontext.Value) {
+	for _, call := range req.sources {
+		toolcall.RecordAnswer(call, req.method, req.params, result)
+	}
 }
 
 var errClientGone = errors.New("the client that made this call has disconnected")
@@ -59,9 +67,11 @@ func (reqs *serverRequests) add(m message, sources ...context.Context) (jsontext
 	for reqs.find(id) >= 0 { // a new session reuses IDs, and must not get the response to an old request
 		id = toolcall.JSON("again-" + string(bytes.Trim(id, `"`)))
 	}
-	reqs.open = append(reqs.open, serverRequest{
-		id: id, serverID: m.ID, method: m.Method, receivedAt: time.Now(), sources: sources,
-	})
+	req := serverRequest{
+		id: id, serverID: m.ID, method: m.Method, params: m.Params, receivedAt: time.Now(), sources: sources,
+	}
+	req.recordAnswer(nil) // the tool can stop waiting for an answer at any time
+	reqs.open = append(reqs.open, req)
 	return id, !reqs.clientGone && len(reqs.open) <= maxOpenRequests
 }
 
@@ -76,9 +86,7 @@ func (reqs *serverRequests) complete(response message) jsontext.Value {
 	}
 	req := reqs.open[i]
 	reqs.open = slices.Delete(reqs.open, i, i+1)
-	for _, call := range req.sources {
-		toolcall.RecordAnswer(call, response.Result)
-	}
+	req.recordAnswer(response.Result)
 	// Some servers request the roots during every call. Unchanged roots must not restart rootsSettleDelay.
 	changed := reqs.rootsChangedAt.IsZero() || !bytes.Equal(reqs.roots, response.Result)
 	if req.method == "roots/list" && response.Result != nil && changed {

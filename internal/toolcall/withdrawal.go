@@ -1,0 +1,117 @@
+package toolcall
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
+)
+
+// This file withdraws the calls that were queued behind an unsuccessful one [T5]. A crash can separate a failure from
+// its withdrawals, so they are also stored before each start, and before each new request.
+
+// withdrawBlocked withdraws each call in j's queue whose blocker has ended, and returns the resulting queue. complete
+// is false if a call can't be ended yet.
+func (h *Holder) withdrawBlocked(ctx context.Context, j *job, forNewCall bool) (q queue, complete bool, err error) {
+	if q, err = h.scanQueue(ctx, j); err != nil {
+		return nil, false, err
+	}
+	// Another process's overdue call counts as ended, but only if a call that was received here depends on that.
+	// Otherwise, a bystander would withdraw or adopt the calls that are waiting for it in that process [T4].
+	hasOwnCall := forNewCall || slices.ContainsFunc(h.jobsOf(j.caller), (*job).wasReceivedHere)
+	for id, r := range q {
+		if owner := h.jobOf(id); isOverdue(r) && (!hasOwnCall || owner != nil && owner.status().overdue) {
+			r.EndedAt = time.Time{}
+			q[id] = r
+		}
+	}
+	complete = true
+	for _, call := range q.sorted() { // oldest first, because a withdrawn call blocks those behind it
+		queued := h.jobOf(call.OperationID)
+		if queued == nil || !inProgress(call) || hasStarted(call) {
+			continue
+		}
+		blockers := q.blockersOf(call)
+		i := slices.IndexFunc(blockers, hasEnded)
+		if i < 0 {
+			continue
+		}
+		r, err := h.withdraw(ctx, queued, call, withdrawalReason(blockers[i]))
+		if rules.IsVerdict(err) { // it has just started, or belongs to another credential
+			continue
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		q[r.OperationID] = r
+		if isDue(r) {
+			complete = false
+		} else {
+			queued.wakeUp()
+		}
+	}
+	return q, complete, nil
+}
+
+// withdraw ends a call whose tool hasn't been called, and returns its new state. If it already has an operation, that
+// operation fails instead, which is possible only after its backoff.
+func (h *Holder) withdraw(ctx context.Context, j *job, call approvals.Review, reason string) (approvals.Review, error) {
+	if statusOf(call) == 0 {
+		return h.backend.Withdraw(ctx, api.Withdrawal{ID: call.OperationID, Why: reason, From: j.from})
+	}
+	resumed, err := h.backend.ResumeTask(ctx, call.OperationID, j.from)
+	if err == nil && resumed.Task != nil && !resumed.Task.Task.MayHaveBeenCalled {
+		_, err = h.newOwner(*resumed.Task).Report(h.lifetime, newOutcome(api.Failed, reason))
+	}
+	if err != nil {
+		return call, err
+	}
+	return h.backend.Review(ctx, call.OperationID, j.from.Caller)
+}
+
+// withdrawBeforeRequest stores the withdrawals that a caller's earlier calls are owed. A new request would otherwise be
+// queued behind those calls, and be withdrawn with them.
+func (h *Holder) withdrawBeforeRequest(ctx context.Context, from api.From) error {
+	named := cmp.Or(from.Caller, &api.Caller{})
+	newest := approvals.Filter{Kinds: h.options.kinds(), For: named.Principal, Limit: queuePageSize}
+	page, err := h.backend.Reviews(ctx, newest, nil)
+	if rules.IsTemporary(err) { // an older server rejects the filter
+		return err
+	}
+	for _, r := range page.Approvals {
+		h.adoptRequest(r)
+	}
+	seen := map[identity]bool{}
+	isCallers := func(j *job) bool { return cmp.Or(j.from.Caller, &api.Caller{}).Principal == named.Principal }
+	for _, j := range h.sortedJobs(isCallers) {
+		for !seen[j.caller] && !hasStarted(j.status().request) {
+			if _, seen[j.caller], err = h.withdrawBlocked(ctx, j, true); err != nil {
+				return err
+			}
+			if !seen[j.caller] && !wait.Sleep(ctx, idlePollInterval) {
+				return api.Unavailable("an earlier call is still being withdrawn")
+			}
+		}
+	}
+	return nil
+}
+
+// failedCallNote returns the approver's warning for the request that follows previous, if Pawl withdrew that one.
+func (h *Holder) failedCallNote(ctx context.Context, a action, previous approvals.Review) (string, error) {
+	id := failedCallOf(previous)
+	if id == "" {
+		return "", nil
+	}
+	failed, err := h.backend.Review(ctx, id, a.from.Caller)
+	if err != nil && !isNotFound(err) {
+		return "", err
+	}
+	return fmt.Sprintf("Pawl withdrew it because %s didn't succeed. That call's status is now %s. "+
+		"If this call depends on it, check that its work is done. ", id, cmp.Or(failed.Status, "purged")), nil
+}
