@@ -19,22 +19,29 @@ from ._json import has_method, to_serializable
 _ADDRESSES = (ipaddress.IPv4Address, ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
 
 
-def convert_result(value: object, omitted: set[str], ancestors: tuple[int, ...] = ()) -> object:
+def convert_result(value: object, omitted: set[str]) -> object:
     """Returns value with only JSON types. A part that has no such form becomes None, and adds its type to omitted."""
-    try:
-        if value is None or isinstance(value, str | int) or isinstance(value, float) and math.isfinite(value):
-            return value
-        if id(value) in ancestors:
-            raise ValueError("the value contains itself")
-        ancestors = (*ancestors, id(value))
-        if isinstance(value, list | tuple):
-            return [convert_result(item, omitted, ancestors) for item in value]
-        if isinstance(value, dict):
-            return {_convert_key(key, omitted): convert_result(item, omitted, ancestors) for key, item in value.items()}
-        return convert_result(_simplify(value), omitted, ancestors)
-    except Exception:  # an application's conversion or a lazy object can raise any error
-        omitted.add(type(value).__name__)
-        return None
+    # An object in a cycle is expanded only once, because a many-to-many relation has too many paths to follow.
+    cyclic: dict[int, object] = {}
+
+    def convert(part: object, ancestors: dict[int, object]) -> object:
+        try:
+            if part is None or isinstance(part, str | int) or isinstance(part, float) and math.isfinite(part):
+                return part
+            if id(part) in ancestors or id(part) in cyclic:
+                cyclic.update(ancestors)
+                raise ValueError("the value contains itself")
+            ancestors = {**ancestors, id(part): part}
+            if isinstance(part, list | tuple):
+                return [convert(item, ancestors) for item in part]
+            if isinstance(part, dict):
+                return {_convert_key(key, omitted): convert(item, ancestors) for key, item in part.items()}
+            return convert(_simplify(part), ancestors)
+        except Exception:  # an application's conversion or a lazy object can raise any error
+            omitted.add(type(part).__name__)
+            return None
+
+    return convert(value, {})
 
 
 def _convert_key(key: object, omitted: set[str]) -> object:

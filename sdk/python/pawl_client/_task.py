@@ -77,6 +77,8 @@ def _success_outcome(task: Task, value: object) -> JSON:
 def _interpret_record(caller: Caller, handler: Handler, task: Task, record: object) -> JSON:
     """Returns what the action's outcome function declares for a record. Raises Invalid if it declares nothing."""
     assert handler.outcome is not None
+    if isinstance(record, (Done, Found, Pending, Refused, NotSent)):
+        raise Invalid(f"the function returned {type(record).__name__}; with outcome, return the provider's record")
     try:
         declared = handler.outcome(record)
     except Pending as pending:  # the outcome is unknown either way, and the ID prevents another call

@@ -67,7 +67,7 @@ export interface RecordHandler<D, R, V> extends Pick<Handler<D, V>, "timeoutMs" 
   outcome(record: R): Declared<V> | Promise<Declared<V>>;
 }
 
-type FoundRecord<R> = Found<R> | R | undefined | null;
+type FoundRecord<R> = Found<R | undefined> | R | undefined | null;
 type Declared<V> = Done<V> | Refused | Pending | NotSent | undefined;
 
 /** Return this from outcome if the provider's record shows that the action succeeded. */

@@ -73,9 +73,15 @@ type Completion = { call: Call } & ({ failed: false; value: unknown } | { failed
 
 /**
  * Calls an application's function, and captures its result or error. The function starts synchronously, so that no
- * other work can run between the caller's deadline check and the call.
+ * other work can run between the caller's deadline check and the call. The call's timeout also covers interpret,
+ * which can read the body of a response.
  */
-async function invoke(kind: Kind, task: Task, f: (call: Call) => unknown): Promise<Completion> {
+async function invoke<T>(
+  kind: Kind,
+  task: Task,
+  f: (call: Call) => unknown,
+  interpret: (completion: Completion) => T | Promise<T>,
+): Promise<T> {
   const timeoutMs = Math.max(Math.floor(Math.min(kind.timeoutMs, task.timeLeftMs())), 1);
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(new DOMException("the call took too long", "TimeoutError")), timeoutMs);
@@ -91,10 +97,14 @@ async function invoke(kind: Kind, task: Task, f: (call: Call) => unknown): Promi
     attempt,
     requestId: task.requestId,
   };
+  let completion: Completion;
   try {
-    return { call, failed: false, value: await f(call) };
+    completion = { call, failed: false, value: await f(call) };
   } catch (error) {
-    return { call, failed: true, error };
+    completion = { call, failed: true, error };
+  }
+  try {
+    return await interpret(completion);
   } finally {
     clearTimeout(timer);
   }
@@ -114,7 +124,15 @@ function successOutcome(session: Session, task: Task, value: unknown): Outcome {
 
 /** Returns what the action's outcome function declares for a record. Throws Invalid if it declares nothing. */
 async function interpretRecord(session: Session, kind: Kind, task: Task, record: unknown): Promise<Outcome> {
-  const completion = await invoke(kind, task, () => kind.handler.outcome?.(record));
+  if ([Done, Found, Pending, Refused, NotSent].some((type) => record instanceof type)) {
+    throw new Invalid(`the function returned ${typeName(record)}; with outcome, return the provider's record`);
+  }
+  const completion = await invoke(
+    kind,
+    task,
+    () => kind.handler.outcome?.(record),
+    (ended) => ended,
+  );
   if (completion.failed) {
     const { error, call } = completion;
     // The outcome is unknown either way, and the ID prevents another call.
@@ -179,7 +197,11 @@ function pendingOutcome(providerId?: unknown, reason = pendingPrefix): Outcome {
 
 /** Calls the provider immediately, and returns the outcome. The task must have a valid call permit. */
 export async function perform(session: Session, kind: Kind, task: Task): Promise<Outcome> {
-  const completion = await invoke(kind, task, (call) => kind.handler.perform(call, task.terms.intent.details));
+  const callProvider = (call: Call) => kind.handler.perform(call, task.terms.intent.details);
+  return invoke(kind, task, callProvider, (completion) => interpretPerform(session, kind, task, completion));
+}
+
+async function interpretPerform(session: Session, kind: Kind, task: Task, completion: Completion): Promise<Outcome> {
   if (!completion.failed) {
     if (!kind.handler.outcome) return returnedOutcome(session, kind, task, completion.value);
     return interpretRecord(session, kind, task, completion.value).catch((error) =>
@@ -204,7 +226,11 @@ export async function lookUp(session: Session, kind: Kind, task: Task): Promise<
   if (task.timeLeftMs() <= 0) return { outcome: outcome("error", "no time was left for find") };
   // Pass a copy, so that find can't modify the approved details that its result is compared with.
   const details = structuredClone(task.terms.intent.details);
-  const completion = await invoke(kind, task, (call) => kind.handler.find?.(call, details));
+  const find = (call: Call) => kind.handler.find?.(call, details);
+  return invoke(kind, task, find, (completion) => interpretFind(session, kind, task, completion));
+}
+
+async function interpretFind(session: Session, kind: Kind, task: Task, completion: Completion): Promise<Lookup> {
   if (completion.failed) {
     if (completion.error instanceof Pending) return { outcome: pendingOutcome(completion.error.providerId) };
     // Even Refused counts as a lookup error, because the provider may have declined only the lookup.

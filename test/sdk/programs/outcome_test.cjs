@@ -81,6 +81,24 @@ test("some lookups bypass outcome, and none proves that nothing was sent", async
   }
 });
 
+test("a returned Refused or Pending is no record", async () => {
+  for (const value of [new first.Refused(), new first.Pending("id_1")]) {
+    const lookup = await runFind(new first.Found({ amount: 5 }, value), () => new first.Done(1));
+    assert.equal(lookup.outcome.status, "error");
+  }
+});
+
+test("the call's signal aborts while outcome reads the response", { timeout: 60_000 }, async (t) => {
+  const pawl = new first.Pawl({ logger: { warn() {} } });
+  t.after(() => pawl.close());
+  const action = pawl.action("node.outcome", {
+    timeoutMs: 100,
+    perform: (call) => call.signal,
+    outcome: (signal) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
+  });
+  assert.equal((await action.once(randomUUID(), {}, { user: "alice" })).status, "unknown");
+});
+
 test("instanceof accepts another copy's classes, and nothing else", () => {
   const names = Object.keys(first).filter((name) => name !== "Pawl");
   for (const name of names) {

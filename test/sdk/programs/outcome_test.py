@@ -97,6 +97,17 @@ class Tests(unittest.TestCase):
     def test_lookup_never_proves_that_nothing_was_sent(self) -> None:
         self.assertEqual(run_find(DETAILS, NotSent).status, "error")
 
+    def test_returned_exception_is_no_record(self) -> None:
+        for value in (Refused("no"), Pending("id_1")):
+            self.assertEqual(run_find(Found(DETAILS, value), Done).status, "error")
+
+    def test_many_to_many_result_keeps_its_id(self) -> None:
+        users = [SimpleNamespace() for _ in range(20)]
+        for user in users:
+            user.friends = list(users)
+        lookup = run_find(DETAILS, lambda _: Done({"user": users[0], "id": "id_1"}))
+        self.assertEqual(json.loads(lookup.outcome["result"])["id"], "id_1")
+
     def test_outcome_must_be_synchronous(self) -> None:
         for outcome in ("paid", asyncio.sleep):
             with self.assertRaises(Misconfigured):
