@@ -27,6 +27,7 @@ func TestSummaryShowsCommandsAndMarksCuts(t *testing.T) {
 		{"Run {c}", `["rm","a b"]`, "Run “rm 'a b'”"},
 		{"Run {c[0]} on {c[1]}", `["rm","a b"]`, "Run rm on “a b”"},
 		{"{c}", `["sh","-c","a\nb"]`, "“sh -c 'a…” (2 lines)"},
+		{"{c}", `["sh","-c","\na\nb"]`, "“sh -c '…a…” (3 lines)"},
 		{"{c}", `["` + long + `"]`, "“" + long[:119] + "…”"},
 		{"{c}", `"\n  -- safe\r\nDROP TABLE t"`, "“-- safe…” (3 lines)"},
 		{`{money(c, "EUR")}`, `["5"]`, "run with c “5”"},

@@ -98,10 +98,10 @@ func TestRun_DerivedIDIsCheckedAgainstItsRequest(t *testing.T) {
 	wantShell(t, dir, "echo yes | "+suggestionIn(t, out, "approve"), 0, "/staging")
 	out = wantShell(t, dir, job("production", "--why production"), 6, "the status approved")
 	wantShell(t, dir, job("runner-2", "--why staging")+" && test -f deployed", 0)
-	wantShell(t, dir, job("staging", "--why retry"), 0, "started at 2", "nothing ran now")
+	wantShell(t, dir, job("staging", "--why retry"), 0, "started at 2", "didn't run again")
 	wantShell(t, dir, job("production", "--why production"), 6, "the status succeeded")
 	sameAction := regexp.MustCompile(`--grant run-\w+`).FindString(out)
-	wantShell(t, dir, job("production", sameAction)+" && test ! -f deployed", 0, "nothing ran now")
+	wantShell(t, dir, job("production", sameAction)+" && test ! -f deployed", 0, "didn't run again")
 }
 
 func TestRun_SuggestedResolutionsWork(t *testing.T) {

@@ -154,8 +154,9 @@ func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id str
 		return nil
 	}
 	const text = "the approvers approved another command as %q, so this run started nothing; " +
-		"run the one that pawl approvals %s shows"
-	return rules.Refused(rules.ReasonIntent, text, c.Grant, review.OperationID)
+		"to see that command, run pawl approvals %s"
+	arguments := review.OperationID + formatFlag("tenant", review.Tenant) + c.selection()
+	return rules.Refused(rules.ReasonIntent, text, c.Grant, arguments)
 }
 
 // recheckAdmittedTask calls checkApprovedCommand again, by operation ID, once the operation exists. If the check fails,

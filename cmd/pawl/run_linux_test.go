@@ -47,6 +47,8 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 		"without pawl": deploy,
 		"running":      "pawl run --dev --for ci --kind deploy --key $stage -- " + deploy,
 		"waiting":      "echo $stage >> ran; pawl run --config pawl.yaml --ask --for ci --grant $stage --wait 30s -- true 2> started",
+		"in a pipeline": "echo $stage >> ran; " +
+			"pawl run --config pawl.yaml --ask --for ci --grant $stage --wait 30s -- true 2>&1 | tee started",
 	} {
 		dir := newStoreWithRule(t)
 		c := exec.CommandContext(t.Context(), "bash", "-c", "for stage in canary production; do "+step+"; done")

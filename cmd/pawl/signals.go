@@ -36,6 +36,7 @@ func handleSignals() context.Context {
 	signal.Notify(h.stops, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		<-h.stops
+		surviveBrokenPipe() // Ctrl-C also ends the reader of a pipeline, such as tee
 		cancel()
 		<-h.stops
 		exit(ctx, exitInterrupted)

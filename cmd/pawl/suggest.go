@@ -63,7 +63,11 @@ func (f backendFlags) explainMissingRule(err error, kind string) error {
 	if driver.ReasonOf(err) != "no_rule" {
 		return err
 	}
-	if server, _ := f.serverURL(); server != "" || f.usesConfigFile() {
+	if server, _ := f.serverURL(); server != "" {
+		return fmt.Errorf("%w: in the server's configuration file, add {kind: %s} to the list under approvals, "+
+			"or restart pawl serve --dev with --ask %[2]s", err, kind)
+	}
+	if f.usesConfigFile() {
 		return fmt.Errorf("%w: in the configuration file, add {kind: %s} to the list under approvals", err, kind)
 	}
 	const steps = "%w. Rules are in a configuration file, so save these lines as pawl.yaml:\n" +

@@ -54,6 +54,10 @@ func FirstLine(text string) (beginning string, lines int) {
 	if lines == 1 {
 		return text, lines
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	first, rest, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	if strings.HasSuffix(first, " '") || strings.HasSuffix(first, ` "`) { // an argument starts with a line break
+		second, _, _ := strings.Cut(strings.TrimSpace(rest), "\n")
+		first += "…" + second
+	}
 	return strings.TrimSpace(first) + "…", lines
 }
