@@ -94,17 +94,28 @@ func (p *identityProvider) rebuildCredential(user userClaims) (service.Credentia
 	return c, nil
 }
 
-// addUserInfo returns the credential with the groups from the userinfo endpoint, and fills in a missing email address
-// or username. The principal, subject, and tenant come only from the signed ID token.
+// addUserInfo fills in the groups, email address, and names that the ID token lacks from the userinfo endpoint. The
+// principal, subject, and tenant come only from the signed ID token. An error from the endpoint matters only without
+// groups, or without the address, which reveals that an approver is the requester [Q3].
 func (p *identityProvider) addUserInfo(
 	ctx context.Context, user service.Credential, t tokens,
 ) (service.Credential, error) {
+	hasEssentials := len(user.Groups) > 0 && user.Email != ""
+	if hasEssentials && user.Username != "" && t.claims["name"] != nil {
+		return user, nil
+	}
 	info, err := p.fetchUserInfo(ctx, t)
+	if err != nil && hasEssentials {
+		return user, nil
+	}
 	if err != nil {
 		return service.Credential{}, err
 	}
 	claims := maps.Clone(t.claims)
 	maps.Copy(claims, info)
+	if len(user.Groups) > 0 {
+		claims[p.groupsClaim()] = t.claims[p.groupsClaim()]
+	}
 	merged, err := p.Claims.Credential(claims)
 	if err != nil {
 		return service.Credential{}, err
@@ -114,6 +125,9 @@ func (p *identityProvider) addUserInfo(
 	user.Unverified = user.Unverified || merged.Unverified
 	user.Email = cmp.Or(user.Email, merged.Email)
 	user.Username = cmp.Or(user.Username, merged.Username)
+	if t.claims["name"] == nil {
+		user.DisplayName = cmp.Or(merged.DisplayName, user.DisplayName)
+	}
 	return user, nil
 }
 

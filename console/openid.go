@@ -47,8 +47,8 @@ type OpenID struct {
 	// stops granting access when the ID token expires.
 	CookieSecret string
 
-	// UserInfo makes the console read a user's groups from the userinfo endpoint if the ID token has none. It requires
-	// CookieSecret.
+	// UserInfo makes the console read the groups, email address, and names that the ID token lacks from the userinfo
+	// endpoint. If that fails while the groups or the address are missing, sign-in fails. It requires CookieSecret.
 	UserInfo bool
 }
 

@@ -139,7 +139,7 @@ func (v *pageContext) finishAttempt(attempt signInAttempt, verifier string) erro
 	if err != nil {
 		return err
 	}
-	if len(credential.Groups) == 0 && v.console.provider.UserInfo {
+	if v.console.provider.UserInfo {
 		credential, err = v.console.provider.addUserInfo(v.ctx, credential, t)
 		if err != nil {
 			return v.hideProviderError(err)

@@ -269,7 +269,22 @@ func TestUserInfo(t *testing.T) {
 	s.wantLog("sub claim in userinfo doesn't match", "at most 256 KiB", "responded with 500", "!s3cret")
 
 	p.idToken["groups"] = "lead"
+	p.signIn().wantText(403, "didn't sign you in") // the address is still missing
+	p.idToken["email"] = "bob@example.com"
 	p.signIn().wantText(200, "Nothing needs you")
+}
+
+func TestUserInfoCompletesATokenWithGroups(t *testing.T) { // [Q3]
+	s := newSite(t)
+	s.ask("bob@example.com", "ticket", credit(), "")
+	p := s.withProvider(cookieSecret)
+	delete(p.idToken, "name")
+	p.options.UserInfo = true
+	p.reloadConsole()
+	p.userInfo = func(w http.ResponseWriter) {
+		reply(w, claims{"sub": "bob", "groups": "sales", "email": "bob@example.com", "name": "Bob Stone"})
+	}
+	p.signIn().client.get("requests/{ticket}").wantText(200, "You can only deny", "Bob Stone")
 }
 
 func TestRenewalsEndWithTheLifetime(t *testing.T) {

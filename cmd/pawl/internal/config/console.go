@@ -26,7 +26,7 @@ type OpenID struct {
 	RequestScopes    []string `yaml:"request_scopes,omitempty" help:"The scopes to request in addition to openid. Include profile and email, which help to prevent self-approval."`
 	RightsClaim      string   `yaml:"rights_claim,omitempty" help:"The ID token claim that determines permissions, such as groups. The default is the identity provider's scopes setting."`
 	CookieSecretFile string   `yaml:"cookie_secret_file,omitempty" help:"The file containing a secret of at least 32 bytes that all servers share. Without it, the cookie holds the whole ID token, which proxies reject if it lists many groups."`
-	UserInfo         bool     `yaml:"userinfo,omitempty" help:"If the ID token lacks rights_claim, read that claim from the userinfo endpoint. Requires cookie_secret_file. The default is false."`
+	UserInfo         bool     `yaml:"userinfo,omitempty" help:"Read the groups, email address, and names that the ID token lacks from the userinfo endpoint. If that fails while the groups or the address are missing, sign-in fails. Requires cookie_secret_file. The default is false."`
 }
 
 // Proxy describes a reverse proxy that authenticates console users and passes their identity in headers.
