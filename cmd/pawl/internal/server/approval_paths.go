@@ -131,39 +131,24 @@ func (s surveyor) findSignInPaths(method signInMethod, r desk.ResolvedRule) (fou
 		}
 		return found
 	}
-	// Try single groups and then pairs, because one group can grant the permission and another the role.
-	var sets [][]string
-	for _, group := range method.groups {
-		sets = append(sets, []string{group})
-	}
-	for _, group := range method.groups {
-		for _, other := range slices.Compact(slices.Sorted(slices.Values(
-			append([]string{r.Role}, s.groupsByRole[r.Role]...),
-		))) {
-			if other != "" && other != group {
-				sets = append(sets, []string{group, other})
+	sets := s.groupSets(method, r)
+	found = s.probeGroupSets(method, r, nil, sets)
+	uncovered := slices.DeleteFunc(slices.Clone(sets), coverageOf(found).covers)
+	pathsByClass := map[string][]approvalPath{}
+	for _, person := range s.people {
+		class := s.classOfPerson(method, r, person)
+		if _, probed := pathsByClass[class]; !probed {
+			candidates := uncovered
+			if person.AnswersFor != nil {
+				candidates = sets
 			}
+			pathsByClass[class] = s.probeGroupSets(method, r, &person, candidates)
 		}
-	}
-	for _, groups := range sets {
-		path := s.newSignInPath(method, nil, groups)
-		if !isCovered(found, groups) && s.probeTenants(&path, r, nil) {
+		for _, equivalent := range pathsByClass[class] {
+			path := s.newSignInPath(method, &person, equivalent.Groups)
+			path.Tenants = equivalent.Tenants
 			found = append(found, path)
 		}
-	}
-	groupPaths := slices.Clone(found)
-	for _, person := range s.people {
-		var userPaths []approvalPath
-		for _, groups := range sets {
-			if isCovered(userPaths, groups) || person.AnswersFor == nil && isCovered(groupPaths, groups) {
-				continue
-			}
-			if path := s.newSignInPath(method, &person, groups); s.probeTenants(&path, r,
-				append([]string{person.Tenant}, person.AnswersFor...)) {
-				userPaths = append(userPaths, path)
-			}
-		}
-		found = append(found, userPaths...)
 	}
 	return found
 }
@@ -208,13 +193,6 @@ func (s surveyor) newSignInPath(method signInMethod, person *desk.ListedUser, gr
 		return err == nil && c.Caller.Tenant == tenant && s.newSession(c).SimulateApproval(t, nil)
 	}
 	return path
-}
-
-// isCovered reports whether one of the paths requires only a subset of groups, which makes another path redundant.
-func isCovered(paths []approvalPath, groups []string) bool {
-	return slices.ContainsFunc(paths, func(path approvalPath) bool {
-		return !slices.ContainsFunc(path.Groups, func(group string) bool { return !slices.Contains(groups, group) })
-	})
 }
 
 // namedTenants returns all tenants that the configuration mentions, sorted, including "" for no tenant.

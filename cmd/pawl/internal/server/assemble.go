@@ -80,9 +80,10 @@ func (p *process) assemble(ctx context.Context, s driver.Store, run func() error
 		return err
 	}
 	defer p.api.Stop()
-	p.updateSurvey(s.Identity().Realm)
-	p.warnOfUnlistedApprovers()
-	p.warnOfOpenRequests(ctx)
+	p.realm = s.Identity().Realm
+	if !p.listensFirst {
+		p.diagnoseApprovals(ctx)
+	}
 	if err := p.buildHandler(gate); err != nil {
 		return err
 	}

@@ -69,10 +69,11 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 	send("pawl_config_reload_failed",
 		"1 while a part of the configuration isn't applied, because it is invalid or needs a restart.",
 		nil, failed)
-	survey := p.latestSurvey.Load()
-	send("pawl_rules_info",
-		"Always 1. The fingerprint covers the approval rules, the listed users, and the eligible approvers.",
-		prometheus.Labels{"realm": survey.realm, "fingerprint": survey.Fingerprint}, 1)
+	if survey := p.latestSurvey.Load(); survey != nil {
+		send("pawl_rules_info",
+			"Always 1. The fingerprint covers the approval rules, the listed users, and the eligible approvers.",
+			prometheus.Labels{"realm": p.realm, "fingerprint": survey.Fingerprint}, 1)
+	}
 	a := p.auth.Load()
 	if a.tls != nil {
 		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.",

@@ -37,6 +37,7 @@ func (p *process) warnOfOpenRequests(ctx context.Context) {
 	p.warnWithLimit(unapprovable, "pending requests can't be approved here")
 	p.warnWithLimit(removedCredentials, "approvals came from credentials that are gone")
 	switch {
+	case ctx.Err() != nil: // the server is stopping
 	case err != nil:
 		p.warn("pending requests can't be checked against the configuration: " + err.Error())
 	case truncated:

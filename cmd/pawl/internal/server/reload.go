@@ -134,8 +134,8 @@ func (p *process) reload(ctx context.Context, c config.Config) error {
 		p.replaced = append(p.replaced, replacedApprovers{approvers: before, at: time.Now()})
 	}
 	invalidateErr := p.invalidateStaleApprovals(ctx, after)
-	if surveyed := p.latestSurvey.Load(); surveyed != nil && !last.hasSameAccess(p.auth.Load()) {
-		p.updateSurvey(surveyed.realm) // recomputes who can approve under each rule
+	if p.latestSurvey.Load() != nil && !last.hasSameAccess(p.auth.Load()) {
+		p.updateSurvey() // recomputes who can approve under each rule
 		p.warnOfOpenRequests(ctx)
 	}
 	p.warnOfUnlistedApprovers()

@@ -42,15 +42,17 @@ type process struct {
 	latestConfig config.Config    // source of the reloadable settings
 	level        slog.LevelVar
 	auth         atomic.Pointer[authState]
-	latestSurvey atomic.Pointer[Survey] // nil until assemble has computed it
+	latestSurvey atomic.Pointer[Survey] // nil until diagnoseApprovals has computed it
+	realm        string                 // the store's name
 
 	replaced          []replacedApprovers // earlier configurations whose approvals may still need invalidating
 	startupFileHashes map[string]fileHash // the files that only startup reads, by configuration key
 	reloadFailed      atomic.Bool
 	connections       clientConnections
 
-	checkOnly bool     // set by Check: don't run recovery, purge, or enable approval rules in the store
-	warnings  []string // logged since startup or the last SIGHUP
+	checkOnly    bool     // set by Check: don't run recovery, purge, or enable approval rules in the store
+	listensFirst bool     // set by Run: diagnose approvals in the background, so that health probes get a response
+	warnings     []string // logged since startup or the last SIGHUP
 
 	approvals *approvals.Desk
 	api       *service.API
@@ -65,7 +67,7 @@ type process struct {
 func Run(
 	ctx context.Context, path string, load func() (config.Config, error), hangups <-chan os.Signal, version string,
 ) (err error) {
-	p := &process{configPath: path, load: load, hangups: hangups}
+	p := &process{configPath: path, load: load, hangups: hangups, listensFirst: true}
 	slog.SetDefault(slog.New(service.LogRequests(
 		slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &p.level}))))
 	if p.startConfig, err = load(); err != nil {
@@ -132,7 +134,12 @@ func (p *process) serve(ctx context.Context, setting string, ready func(url stri
 	var background sync.WaitGroup
 	defer background.Wait()
 	defer stop()
-	background.Go(func() { p.reloadUntil(ctx) })
+	background.Go(func() {
+		if p.listensFirst {
+			p.diagnoseApprovals(ctx)
+		}
+		p.reloadUntil(ctx)
+	})
 	if p.sender != nil {
 		background.Go(func() { p.sender.Run(ctx) })
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -19,8 +20,6 @@ type Survey struct {
 	Rules       []SurveyedRule
 	Fingerprint string // hash of the rules, the listed users, and the eligible approvers
 	DirectOnly  bool   // no client has the approve permission, so approvers need direct access to the store
-
-	realm string // the store's name, for a metric label
 }
 
 // SurveyedRule is an approval rule together with its eligible approvers.
@@ -75,10 +74,17 @@ func (p *process) newSurveyor() surveyor {
 	return s
 }
 
+// diagnoseApprovals computes the survey, and logs the warnings about approvers and open requests.
+func (p *process) diagnoseApprovals(ctx context.Context) {
+	p.updateSurvey()
+	p.warnOfUnlistedApprovers()
+	p.warnOfOpenRequests(ctx)
+}
+
 // updateSurvey recomputes p.latestSurvey, and warns about each rule that has too few eligible approvers.
-func (p *process) updateSurvey(realm string) {
+func (p *process) updateSurvey() {
 	s := p.newSurveyor()
-	found := Survey{Rules: []SurveyedRule{}, DirectOnly: s.directOnly, realm: realm}
+	found := Survey{Rules: []SurveyedRule{}, DirectOnly: s.directOnly}
 	resolvedRules := p.desk().ResolvedRules()
 	for _, r := range resolvedRules {
 		surveyed, maxApprovals := s.surveyRule(r)
