@@ -163,7 +163,7 @@ func (c *mcpCommand) cleanRestrictions() error {
 	}
 	c.Kind = kinds
 	for _, name := range slices.Concat(c.Refuse, slices.Sorted(maps.Keys(kinds))) {
-		if strings.Trim(name, "'\"`‘’“”") != name {
+		if strings.ContainsAny(name, "'\"`‘’“”") {
 			return driver.Errorf(driver.ErrInvalid,
 				"%q in --refuse or --kind includes a quote, so it matches no tool; remove the quotes, "+
 					"which only a shell needs", name)

@@ -16,11 +16,6 @@ func (h *Holder) ClientConnected() { h.hasOwnClient.Store(true) }
 // isIdleSession reports whether the process belongs to a client that has made no call that requires approval.
 func (h *Holder) isIdleSession() bool { return h.hasOwnClient.Load() && !h.hasReceivedCall.Load() }
 
-// mayRunHere reports whether this process may run j, which no other call blocks.
-func (h *Holder) mayRunHere(j *job) bool {
-	return j.wasReceivedHere() || j.sinceUnblocked.Elapsed() >= adoptionGrace
-}
-
 // probeBeforeFirstCall is like probeTool, but fails in an idle session. It checks that last, because the client can
 // connect during the probe.
 func (h *Holder) probeBeforeFirstCall(j *job) (tool, error) {

@@ -181,3 +181,20 @@ func TestAbandonedCallOfAnotherOriginIsNamedWithItsCommand(t *testing.T) { // [T
 		w.equal("the calls", w.callArgs(), `{"n":2}`)
 	})
 }
+
+func TestCallBehindAnOverdueOneStaysBehindItInOtherProcesses(t *testing.T) { // [T5]
+	withFixture(t, func(w *fixture) {
+		w.options.ForwardCancel = true
+		w.respondWhenCanceled(nil, context.Canceled)
+		w.approve(w.call("waiting", "write", `{"n":1}`).id)
+		w.advanceTime(3 * time.Minute)
+		queued := w.call("waiting", "write", `{"n":2}`).id
+		w.approve(queued)
+
+		other := w.otherProcess()
+		defer other.stop()
+		other.call("succeeded", "credit", `{"amount":1}`)
+		w.advanceTime(2 * time.Minute)
+		w.equal("the queued call", w.review(queued).Status, "withdrawn")
+	})
+}

@@ -3,8 +3,6 @@ package toolcall
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -159,14 +157,11 @@ const disconnectTimeout = 2 * time.Second
 // Disconnected records for approvers that the agent has exited, in each pending request whose latest call had this
 // Call.Session. The requests stay open, and an identical call removes the mark.
 func (h *Holder) Disconnected(session any) {
-	h.mu.Lock()
-	jobs := slices.Collect(maps.Values(h.jobs))
-	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(h.lifetime, disconnectTimeout)
 	defer cancel()
-	for _, j := range jobs {
+	for _, j := range h.sortedJobs(func(j *job) bool { return j.lastClientAttempt().session == session }) {
 		r := j.status().request
-		if r.Status != rules.RequestWaiting || j.lastClientAttempt().session != session {
+		if r.Status != rules.RequestWaiting {
 			continue
 		}
 		err := h.annotate(ctx, j.action, r.ID, api.Annotation{Exited: true})

@@ -164,3 +164,9 @@ func failedCallOf(r approvals.Review) string {
 	id, _, _ := strings.Cut(rest, ",")
 	return id
 }
+
+// overdueNote is in the Why of a request whose process was still running r after its timeout. Other processes would
+// otherwise assume that r had ended first [T5].
+func overdueNote(r approvals.Review) string {
+	return "It is queued behind the overdue call " + r.ID + ". "
+}

@@ -137,14 +137,16 @@ func (h *Holder) jobOf(operationID string) *job {
 func (h *Holder) runJob(j *job) {
 	for h.advanceJob(j) && h.awaitNextPoll(j) {
 	}
-	if r := j.status().request; h.recordIfUnsuccessful(r) && failedCallOf(r) == "" {
-		_, _, _ = h.withdrawBlocked(h.lifetime, j, false) // after an error, the next start or request does this
-	}
+	hasFailed := h.recordIfUnsuccessful(j.status().request) && failedCallOf(j.status().request) == ""
 	h.mu.Lock()
 	delete(h.jobs, j.operationID)
 	h.mu.Unlock()
 	h.endTurn(j)
 	close(j.done)
+	// No queued call can start meanwhile, and a script that approves several calls in a row gets no error.
+	if hasFailed && wait.Sleep(h.lifetime, idlePollInterval) {
+		_, _, _ = h.withdrawBlocked(h.lifetime, j, false) // after an error, the next start or request does this
+	}
 }
 
 // advanceJob reads the request once, runs the tool if possible, and reports whether the job should continue.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -26,6 +27,12 @@ type identity struct {
 
 func identityOf(r approvals.Review) identity {
 	return identity{identityProvider: r.IdentityProvider, tenant: r.Tenant, principal: r.For}
+}
+
+// isFrom reports whether j belongs to the caller that from names, which is by default the credential's own.
+func (j *job) isFrom(from api.From) bool {
+	c := from.Caller
+	return c == nil || j.caller.principal == c.Principal && j.caller.tenant == cmp.Or(c.Tenant, j.caller.tenant)
 }
 
 // isBusy reports whether the job's tool is running, so that all other jobs must wait for it.
@@ -67,15 +74,13 @@ func (h *Holder) sortedJobs(include func(*job) bool) []*job {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var jobs []*job
-	askedAt := map[*job]int64{}
 	for _, j := range h.jobs {
 		if include(j) {
 			jobs = append(jobs, j)
-			askedAt[j] = j.status().request.AskedAt.UnixMicro()
 		}
 	}
 	slices.SortFunc(jobs, func(a, b *job) int {
-		return cmp.Or(cmp.Compare(askedAt[a], askedAt[b]), cmp.Compare(a.sequence, b.sequence))
+		return cmp.Or(compareAskedAt(a.status().request, b.status().request), cmp.Compare(a.sequence, b.sequence))
 	})
 	return jobs
 }
@@ -100,7 +105,8 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if j.sinceUnblocked == nil {
 		j.sinceUnblocked = new(wait.Start())
 	}
-	return h.mayRunHere(j) && h.claimTurn(j), nil
+	mayRunHere := j.wasReceivedHere() || j.sinceUnblocked.Elapsed() >= adoptionGrace
+	return mayRunHere && h.claimTurn(j), nil
 }
 
 // isNext reports whether the first two rules let j start. Jobs poll independently, and another process may have

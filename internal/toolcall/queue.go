@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
@@ -71,12 +72,9 @@ func (q queue) sorted() []approvals.Review { return slices.SortedFunc(maps.Value
 func compareAskedAt(a, b approvals.Review) int { return a.AskedAt.Compare(b.AskedAt) }
 
 // blockersOf returns the approved calls that call is queued behind and that haven't succeeded, oldest first.
-func (q queue) blockersOf(call approvals.Review) (blockers []approvals.Review) {
-	for _, r := range q {
-		if q.blocks(r, call) {
-			blockers = append(blockers, r)
-		}
-	}
+func (q queue) blockersOf(call approvals.Review) []approvals.Review {
+	all := slices.Collect(maps.Values(q))
+	blockers := slices.DeleteFunc(all, func(r approvals.Review) bool { return !q.blocks(r, call) })
 	slices.SortFunc(blockers, compareAskedAt)
 	return blockers
 }
@@ -93,7 +91,7 @@ func (q queue) blocks(r, call approvals.Review) bool {
 	case r.AskedAt.After(call.AskedAt): // r started first, for example because it was approved first
 		return wasApproved(call) && !q.endedBefore(r, approvedAt(call))
 	}
-	return !q.endedBefore(r, call.AskedAt)
+	return !q.endedBefore(r, call.AskedAt) || strings.Contains(call.Why+" ", overdueNote(r))
 }
 
 // isDue reports whether a request is approved and its tool hasn't been called. That includes an operation whose owner

@@ -89,7 +89,8 @@ func (h *Holder) buildReply(input replyInput) agentReply {
 		a.note = fmt.Sprintf("the request %s didn't run. %s. If it depends on that work, get that done first. "+
 			"Calling again submits it as a new request.", input.request.ID, input.request.Reason)
 	case input.awaited != nil && isDue(input.request):
-		a.note = fmt.Sprintf("not done yet. The request %s is approved, and %s Never run that command yourself. %s",
+		a.note = fmt.Sprintf("not done yet. The request %s is approved, and %s "+
+			"The command needs this proxy's store or server. Never run it yourself. %s",
 			input.request.ID, describeBlocker(*input.awaited), callAgain)
 	case input.isUnfinished():
 		a.note = h.describePending(input.request)
@@ -169,8 +170,7 @@ func ExplainDelay(ctx context.Context, list Lister, reader *api.Caller, call app
 
 // describeBlocker names the request that a call is queued behind, and the command that ends it.
 func describeBlocker(r approvals.Review) string {
-	text := fmt.Sprintf("is queued behind the request %s, which %s. Unless that call succeeds, this one is withdrawn.",
-		r.ID, describeState(r))
+	text := fmt.Sprintf("is queued behind the request %s, which %s.", r.ID, describeState(r))
 	switch {
 	case r.Status == rules.RequestApproved && r.Tenant == "":
 		return text + " If that call never starts, the user can run `pawl revoke " + r.ID + " --reason TEXT`."
@@ -180,7 +180,7 @@ func describeBlocker(r approvals.Review) string {
 		return text + " If that call is stuck after its timeout, the user can check that it had no effect, and run " +
 			"`pawl resolve " + r.OperationID + " failed --may-still-run --reason TEXT`."
 	}
-	return text
+	return text + " Pawl will withdraw it."
 }
 
 // describeState quotes no reason, which could contain a tool's text.

@@ -143,13 +143,16 @@ func (h *Holder) createRequest(
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	failedCall, err := h.failedCallNote(ctx, call.action, next.previous)
+	queueNotes, err := h.failedCallNote(ctx, call.action, next.previous)
 	if err != nil {
 		return approvals.Review{}, err
 	}
+	for _, j := range h.sortedJobs(func(j *job) bool { return j.isFrom(call.from) && j.status().overdue }) {
+		queueNotes = overdueNote(j.status().request) + queueNotes
+	}
 	ask.Why = whyOf(
 		next.warning(),
-		failedCall+next.note()+foreignRequestNote(elsewhere)+droppedMetaNote(call.droppedMeta),
+		queueNotes+next.note()+foreignRequestNote(elsewhere)+droppedMetaNote(call.droppedMeta),
 		h.options.Origin,
 	)
 	r, err := h.submitRequest(ctx, call.action, ask)

@@ -88,8 +88,7 @@ func (h *Holder) withdrawBeforeRequest(ctx context.Context, from api.From) error
 		h.adoptRequest(r)
 	}
 	seen := map[identity]bool{}
-	isCallers := func(j *job) bool { return cmp.Or(j.from.Caller, &api.Caller{}).Principal == named.Principal }
-	for _, j := range h.sortedJobs(isCallers) {
+	for _, j := range h.sortedJobs(func(j *job) bool { return j.isFrom(from) }) {
 		for !seen[j.caller] && !hasStarted(j.status().request) {
 			if _, seen[j.caller], err = h.withdrawBlocked(ctx, j, true); err != nil {
 				return err
@@ -112,6 +111,6 @@ func (h *Holder) failedCallNote(ctx context.Context, a action, previous approval
 	if err != nil && !isNotFound(err) {
 		return "", err
 	}
-	return fmt.Sprintf("Pawl withdrew it because %s didn't succeed. That call's status is now %s. "+
+	return fmt.Sprintf("Pawl withdrew the earlier request because %s didn't succeed. That call's status is now %s. "+
 		"If this call depends on it, check that its work is done. ", id, cmp.Or(failed.Status, "purged")), nil
 }

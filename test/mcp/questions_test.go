@@ -267,12 +267,14 @@ func TestAdoptedCallRunsInItsOwnServerProcess(t *testing.T) { // [T6]
 	eachMode(t, []string{"stdio to command", "stdio to command, old"}, func(w *fixture) {
 		a := w.agent()
 		id := a.call("waiting", createTool, creditArgs).id
+		second := a.call("waiting", createTool, `{"account":"b"}`).id
 		a.stop()
 		w.activeAgent()
 		started := len(w.environment.all())
 		w.approve(id)
-		w.awaitStatus("succeeded", id)
-		w.equal("the server processes", len(w.environment.all()), started+1)
+		w.approve(second)
+		w.awaitStatus("succeeded", second)
+		w.equal("the server processes", len(w.environment.all()), started+2)
 	})
 }
 

@@ -70,7 +70,9 @@ func (reqs *serverRequests) add(m message, sources ...context.Context) (jsontext
 	req := serverRequest{
 		id: id, serverID: m.ID, method: m.Method, params: m.Params, receivedAt: time.Now(), sources: sources,
 	}
-	req.recordAnswer(nil) // the tool can stop waiting for an answer at any time
+	if len(sources) == 1 { // otherwise, an unrelated call can finish before the user has answered
+		req.recordAnswer(nil) // the tool can stop waiting for an answer at any time
+	}
 	reqs.open = append(reqs.open, req)
 	return id, !reqs.clientGone && len(reqs.open) <= maxOpenRequests
 }
@@ -106,6 +108,7 @@ func (reqs *serverRequests) withdraw(params toolcall.Object) bool {
 	})
 	if i >= 0 {
 		params["requestId"] = reqs.open[i].id
+		reqs.open[i].recordAnswer(nil)
 		reqs.open = slices.Delete(reqs.open, i, i+1)
 	}
 	return i >= 0

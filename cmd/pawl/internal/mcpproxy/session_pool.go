@@ -22,6 +22,8 @@ const maxSessions = 32
 const (
 	sharedSession    = "\nshared" // shared by all stateless clients
 	ownSessionPrefix = "\nown"    // for approved calls without a client; the session's roots are appended
+
+	usedSession = ownSessionPrefix + "\nused" // has run a tool call, and is never acquired again
 )
 
 // A sessionPool contains the sessions of HTTP clients, and the proxy's own sessions, which run approved calls when no
@@ -173,11 +175,26 @@ func (pool *sessionPool) serverWithoutClient(ctx context.Context, roots jsontext
 	context.AfterFunc(ctx, release)
 	select {
 	case <-s.ready:
-		return s.readyServer(), nil
+		return pool.serverForOneCall(s), nil
 	case <-s.conn.lifetime.Done():
 		return nil, context.Cause(s.conn.lifetime)
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	}
+}
+
+// serverForOneCall returns the server of one of the proxy's own sessions, which ends with its first tool call. The next
+// call can be another agent's, and the server can hold a lock that a client's session needs [T6].
+func (pool *sessionPool) serverForOneCall(s *pooledSession) toolcall.Server {
+	server := s.readyServer()
+	return func(ctx context.Context, method string, params toolcall.Object) (jsontext.Value, error) {
+		if method == "tools/call" {
+			pool.mu.Lock()
+			s.id = usedSession
+			pool.mu.Unlock()
+			context.AfterFunc(ctx, func() { pool.closeSessions(s) })
+		}
+		return server(ctx, method, params)
 	}
 }
 
