@@ -43,7 +43,8 @@ func TestInTxCommitsAllOrNothing(t *testing.T) {
 				}
 				// Unqualified, and with the caller's own settings.
 				if _, err := tx.Exec(ctx, "INSERT INTO credits (zone) VALUES (current_setting('TimeZone') "+
-					"|| current_setting('enable_seqscan'))"); err != nil {
+					"|| current_setting('enable_seqscan') "+
+					"|| current_setting('max_parallel_workers_per_gather'))"); err != nil {
 					return err
 				}
 				if k, err := in.Find(ctx, n.ID); err != nil || k.Operation == nil || k.Operation.Takeovers != 1 {
@@ -54,7 +55,7 @@ func TestInTxCommitsAllOrNothing(t *testing.T) {
 			if !errors.Is(err, fail) || (err == nil) != (fail == nil) {
 				t.Errorf("InTx returned %v, want %v", err, fail)
 			}
-			wrote := p.count(t, "SELECT count(*) FROM @@.credits WHERE zone = 'Asia/Tokyoon'") - rows
+			wrote := p.count(t, "SELECT count(*) FROM @@.credits WHERE zone = 'Asia/Tokyoon2'") - rows
 			if _, ok, err := s.Admit(t.Context(), n); err != nil || ok != (fail != nil) ||
 				wrote != map[bool]int{true: 1}[fail == nil] {
 				t.Errorf("after %v: %d rows written, admitted again = %v, error = %v", fail, wrote, ok, err)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pawl-go/pawl/approvals"
@@ -32,6 +34,34 @@ func checkDuplicateWarning(t *testing.T, older, newer installation) {
 	shown := output(t, approve, "PAWL_SERVER="+newer.server.url, "PAWL_TOKEN="+bearer)
 	if !strings.Contains(shown, `"same-1" was denied by "bob"`) || !strings.Contains(shown, "is approved by you") {
 		t.Errorf("the released command shows:\n%s", shown)
+	}
+}
+
+// checkConcurrentDuplicates has each server request, read, and approve the same action at once. At most one of the
+// reads may lack the warning [Q13].
+func checkConcurrentDuplicates(t *testing.T, servers ...*server) {
+	for round := range 10 {
+		var unwarned atomic.Int32
+		var flows sync.WaitGroup
+		for n, s := range servers {
+			flows.Go(func() {
+				id := fmt.Sprint("concurrent-", round, "-", n)
+				intent := strings.Replace(payout(oneApproverAmount), "A-é", fmt.Sprint("round ", round), 1)
+				s.send("/v1/approvals", fmt.Sprintf(`{"id": %q, %s}`, id, intent))
+				r := decode[approvals.Review](t, s.sendAs("bob", "/v1/approvals/"+id, "").body)
+				if len(r.SameAction) == 0 {
+					unwarned.Add(1)
+				}
+				answer := s.sendAs("bob", "/v1/answers", fmt.Sprintf(`{"seen": %q, "approve": true}`, r.Seen))
+				if answer.code != http.StatusOK && answer.code != http.StatusGone {
+					t.Errorf("the approval of %s gets %v", id, answer)
+				}
+			})
+		}
+		flows.Wait()
+		if unwarned.Load() > 1 {
+			t.Errorf("in round %d, no approver saw the duplicate", round)
+		}
 	}
 }
 

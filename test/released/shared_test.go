@@ -88,6 +88,8 @@ func shareStore(t *testing.T, release releasedtest.Release, released, current pr
 			checkDuplicateWarning(t, older, newer)
 			checkLargeCalls(t, older, newer)
 			checkMiddlewareReplay(t, older, newer)
+		} else {
+			checkConcurrentDuplicates(t, older.server, serve(t, current.pawl, dir)) // a new server sees the indexes
 		}
 	})
 }
