@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -24,7 +25,7 @@ func BenchmarkReleased(b *testing.B) {
 	server := startPostgres(b)
 	source, err := filepath.Abs("testdata/rates/main.go")
 	must.Succeed(b, err)
-	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fourth), source, "released")
+	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fifth), source, "released")
 	current := releasedtest.BuildWith(b, releasedtest.PinnedToolchain, releasedtest.Root(b), source, "current")
 	// steadyRate keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
 	steadyRate := func(program, url, workload string, actions int) rateFunc {
@@ -54,7 +55,17 @@ func BenchmarkReleased(b *testing.B) {
 			return p.run(callers, 128)
 		}
 	}
-	publish(b, "released", []string{
+	// postgresRate runs on a store in which creator has run 10,000 actions. Only this version creates all indexes.
+	postgresRate := func(server *pgtest.Server, creator, program, workload string) rateFunc {
+		url := database(b, server)
+		p := startRates(b, creator, url, "auto")
+		p.run(64, 10_000)
+		p.stop()
+		return steadyRate(program, url, workload, 64)
+	}
+	before := postgresRate(server, released, released, "approver")
+	after := postgresRate(server, current, current, "approver")
+	lines := []string{
 		"| relative throughput | 1 caller | 64 callers |",
 		"|---|---|---|",
 		compareRow("SQLite, approval after 100 actions", approvalRate(released, 100), approvalRate(current, 100)),
@@ -66,10 +77,24 @@ func BenchmarkReleased(b *testing.B) {
 		compareRow("PostgreSQL, `Execute` with a key",
 			steadyRate(released, database(b, server), "key", 400),
 			steadyRate(current, database(b, server), "key", 400)),
-		compareRow("PostgreSQL, approval",
-			steadyRate(released, database(b, server), "approver", 64),
-			steadyRate(current, database(b, server), "approver", 64)),
-	})
+		compareRow("PostgreSQL, `Execute` with a key, if another kind has a rule",
+			steadyRate(released, database(b, server), "key-and-rule", 400),
+			steadyRate(current, database(b, server), "key-and-rule", 400)),
+		compareRow("PostgreSQL, approval", before, after),
+		compareRow("PostgreSQL, approval before `pawl migrate`",
+			before, postgresRate(server, released, current, "approver")),
+		compareRow("PostgreSQL, approval with a duplicate request",
+			postgresRate(server, released, released, "duplicate"), postgresRate(server, current, current, "duplicate")),
+	}
+	newest := pgtest.NewestVersion(b)
+	for major := pgtest.Versions(b)[0]; major < newest; major++ {
+		if pgtest.BinDir(major) != "" {
+			name := fmt.Sprintf("PostgreSQL %d, approval, relative to this version on %d", major, newest)
+			older := postgresRate(startPostgresVersion(b, major), current, current, "approver")
+			lines = append(lines, compareRow(name, after, older))
+		}
+	}
+	publish(b, "released", lines)
 }
 
 // compareRow returns a table row that compares subject with base.

@@ -19,9 +19,13 @@ import (
 // startPostgres runs the newest PostgreSQL. Tests keep its data in memory, where a commit waits for nothing, so this
 // moves them to the disk.
 func startPostgres(tb testing.TB) *pgtest.Server {
+	return startPostgresVersion(tb, pgtest.NewestVersion(tb))
+}
+
+func startPostgresVersion(tb testing.TB, major int) *pgtest.Server {
 	tb.Helper()
 	disk := diskTempDir(tb)
-	s := pgtest.Start(tb, pgtest.NewestVersion(tb), map[string]string{
+	s := pgtest.Start(tb, major, map[string]string{
 		"shared_buffers": "2GB", "max_wal_size": "8GB", "min_wal_size": "2GB", "max_connections": "1200",
 	})
 	s.Stop(tb)

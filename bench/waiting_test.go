@@ -143,7 +143,7 @@ func BenchmarkAskAnswerRun(b *testing.B) {
 	const passes = 15
 	g := approvalGroup(b, startPostgres(b))
 	for _, s := range g.subjects { // as in a server that has run for a while, with its connections
-		must.Succeed(b, bench.Each(b.Context(), -1000, 0, s.Do))
+		must.Succeed(b, bench.Each(b.Context(), -10_000, 0, s.Do))
 	}
 	for _, n := range callerCounts() {
 		progress("ask, answer, run, callers: %d", n)

@@ -1,6 +1,6 @@
 // Command rates measures the throughput of one version of Pawl. It uses only the API of version 0.4.
 //
-//	rates DSN|sqlite:PATH key|auto|approver
+//	rates DSN|sqlite:PATH key|key-and-rule|auto|approver|duplicate
 //
 // The second argument selects the workload. Each input line has a number of concurrent callers, and a number of
 // actions. The command runs them, and prints the actions per second.
@@ -52,10 +52,14 @@ func main() {
 	gate, err := pawl.New(ctx, store, nil, pawl.Handle(billing{}))
 	check(err)
 	var desk *approvals.Desk
-	if workload != "key" {
+	switch workload {
+	case "key":
+	case "key-and-rule":
+		_, err = approvals.New(ctx, gate, approvals.Rule{Kind: "other"})
+	default:
 		desk, err = approvals.New(ctx, gate, approvals.Rule{Kind: credit{}.Kind(), Free: workload == "auto"})
-		check(err)
 	}
+	check(err)
 	for {
 		var callers, actions int64
 		if _, err := fmt.Scan(&callers, &actions); err != nil {
@@ -67,7 +71,7 @@ func main() {
 		for range callers {
 			all.Go(func() {
 				for n := started.Add(1); n <= actions; n = started.Add(1) {
-					check(runAction(ctx, gate, desk, begun.UnixMicro()+n))
+					check(runAction(ctx, gate, desk, begun.UnixMicro()+n, workload == "duplicate"))
 				}
 			})
 		}
@@ -87,12 +91,18 @@ func open(ctx context.Context, url string) (driver.Store, error) {
 
 // runAction runs action number n for one of a thousand requesters. If desk is nil, it uses an idempotency key instead
 // of requesting approval.
-func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64) error {
+func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64, hasDuplicate bool) error {
 	id := fmt.Sprint("ticket-", n)
 	r := pawl.Request{
 		Under:  pawl.Key(id),
 		Caller: pawl.Caller{Principal: fmt.Sprint("requester-", n%1000)},
 		Intent: credit{Account: fmt.Sprint("A-", n), Amount: "250.00"},
+	}
+	if hasDuplicate {
+		_, err := desk.Ask(ctx, approvals.Request{ID: id + "-duplicate", For: r.Caller, Intent: r.Intent})
+		if !errors.Is(err, pawl.ErrPending) {
+			return fmt.Errorf("the duplicate isn't pending: %w", err)
+		}
 	}
 	if desk != nil {
 		r.Under = pawl.Grant{ID: id}
