@@ -16,6 +16,7 @@ spec:
         - name: pawl
           image: pawl
           ports: [{name: http, containerPort: 7295}, {name: monitoring, containerPort: 9464}]
+          startupProbe: {httpGet: {path: /healthz, port: monitoring}, periodSeconds: 2, failureThreshold: 150}
           readinessProbe: {httpGet: {path: /readyz, port: monitoring}, periodSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: monitoring}}
           resources: {requests: {cpu: 100m, memory: 128Mi}}
