@@ -25,6 +25,7 @@ archives:
       - deploy/pawl.service
       - deploy/pawl.yaml
       - deploy/providers
+      - deploy/team.yaml
 
 sboms:
   - artifacts: binary

@@ -6,10 +6,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/service"
@@ -67,41 +67,32 @@ func TestConfigurePage(t *testing.T) {
 	}
 }
 
-// TestDeployPage does what the page says, with two servers on one host.
+// TestDeployPage creates the page's database. test/browser/deploy.js follows the other steps.
 func TestDeployPage(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		needtest.Missing(t, "only Linux trusts the certificate in SSL_CERT_FILE")
-	}
-	all := pageSteps(t, "deploy.md")
+	t.Parallel()
+	needtest.SecondTier(t, needtest.Browser)
+	needtest.Programs(t, "chromium", "node", "npm")
 	database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
-	first := &deployment{T: t, dir: t.TempDir()}
-	second := &deployment{T: t, dir: first.dir}
-	first.writeCertificate()
-	t.Setenv("SSL_CERT_FILE", filepath.Join(first.dir, "tls.crt"))
-	t.Setenv("PAWL_LISTEN", "127.0.0.1:0")
-	t.Setenv("PAWL_MONITORING_LISTEN", "127.0.0.1:0")
-	credits := 0
-	for _, step := range all {
-		switch text := step[1]; {
-		case step[0] == "sql":
-			for line := range strings.Lines(text) {
+	for _, step := range pageSteps(t, "deploy.md") {
+		if step[0] == "sql" {
+			for line := range strings.Lines(step[1]) {
 				database.Exec(t, line)
 			}
-		case step[0] == "yaml":
-			store := regexp.MustCompile("store: .*")
-			first.write("pawl.yaml", store.ReplaceAllLiteralString(text, "store: "+database.DSN("pawl", "pawl")))
-		case strings.TrimSpace(text) == "pawl serve":
-			first.start()
-			second.start()
-		case strings.Contains(text, "check --ready"): // start waits, and the port is random
-		default:
-			substitutions := strings.NewReplacer(
-				"https://pawl-1.example.com:7295", first.url,
-				"https://pawl-2.example.com:7295", second.url)
-			credits += strings.Count(first.run(substitutions.Replace(text)), "credited\n")
 		}
 	}
-	if credits != 1 {
-		t.Errorf("the action ran %d times, want once", credits)
+	d := &deployment{T: t, dir: t.TempDir()}
+	must.Succeed(t, os.CopyFS(d.dir, os.DirFS("../../test/browser")))
+	d.run("npm ci --prefer-offline --no-audit --no-fund --ignore-scripts")
+	browser, err := exec.LookPath("chromium-headless-shell") // needs half the CPU time
+	if err != nil {
+		browser = must.Value(exec.LookPath("chromium"))
+	}
+	script := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "deploy.js")
+	script.Dir = d.dir
+	script.Env = append(os.Environ(), "CHROMIUM="+browser, "PAWL="+must.Value(exec.LookPath("pawl")),
+		"REPOSITORY="+must.Value(filepath.Abs("../..")), "STORE="+database.DSN("pawl", "pawl"))
+	must.Value(script.StdinPipe()) // the script ends when this process does
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }
