@@ -70,7 +70,7 @@ test("a trusted proxy", async t => {
   const all = { "pawl-proxy-secret": "console-proxy" + secret, "x-forwarded-user": "bob", "x-forwarded-groups": "sales, operators" };
   for (const [change, status] of [
     [{ "pawl-proxy-secret": "" }, 401], [{ "pawl-proxy-secret": secret }, 401], [{ "x-forwarded-user": "" }, 401],
-    [{ "x-forwarded-user": ["eve", "bob"] }, 401], [{ "x-forwarded-groups": "lead" }, 403], [{}, 200],
+    [{ "x-forwarded-user": ["eve", "bob"] }, 401], [{ "x-forwarded-groups": "approvers" }, 403], [{}, 200],
   ]) {
     d.headers = { ...all, ...change };
     assert.equal((await page.goto(d.url + "health")).status(), status, JSON.stringify(change));
@@ -86,7 +86,7 @@ test("a trusted proxy", async t => {
 // withProvider deploys the guide's configuration for OpenID Connect, after change. The provider counts how often it asks who is there.
 async function withProvider(t, { change = yaml => yaml, groupsInIDToken = true } = {}) {
   let provider;
-  const p = { tamper: url => url, passwords: 0, claims: { sub: "bob", groups: ["operators", "lead"] } };
+  const p = { tamper: url => url, passwords: 0, claims: { sub: "bob", groups: ["operators", "approvers"] } };
   const issuer = "http://localhost:" + await listen(t, async (incoming, response) => {
     incoming.url = p.tamper(incoming.url);
     if (!incoming.url.startsWith("/interaction/")) return provider.callback()(incoming, response);
@@ -110,7 +110,7 @@ const signIn = page => page.getByText("Sign in with your organization").click();
 const manyGroups = n => ["operators", ...Array.from({ length: n - 1 }, () => randomUUID())];
 
 test("OpenID Connect without a secret for the cookie", async t => {
-  const p = await withProvider(t, { change: yaml => yaml.replace(/.*cookie_secret_file.*\n/, "") });
+  const p = await withProvider(t, { change: yaml => yaml.replace(/.*(cookie_secret_file|userinfo).*\n/g, "") });
   const page = await newPage(t, { javaScriptEnabled: false });
   let callback;
   page.on("request", r => { if (r.url().includes("signed-in?")) callback = r.url(); });
@@ -174,7 +174,8 @@ test("500 groups, several tabs, and signing out", async t => {
 });
 
 test("groups that only userinfo has", async t => {
-  const p = await withProvider(t, { groupsInIDToken: false }), page = await newPage(t);
+  const change = yaml => yaml.replace("    userinfo: true\n", "");
+  const p = await withProvider(t, { change, groupsInIDToken: false }), page = await newPage(t);
   p.claims.groups = manyGroups(500);
   await page.goto(p.url + "sign-in/openid?next=health");
   await says(page, "the claim groups is missing");
@@ -186,7 +187,8 @@ test("groups that only userinfo has", async t => {
 
 for (const javaScriptEnabled of [true, false]) {
   test(`a form outlasts its sign-in, JavaScript ${javaScriptEnabled}`, async t => {
-    const p = await withProvider(t, { change: yaml => yaml + "approvals: [{kind: credit.create, role: lead}]\n" });
+    const rule = "approvals: [{kind: credit.create, role: lead}]\npeople: {bob: {roles: [lead]}}\n";
+    const p = await withProvider(t, { change: yaml => yaml + rule });
     const page = await newPage(t, { javaScriptEnabled });
     const asked = await fetch(new URL("/v1/approvals", p.url), {
       method: "POST",
