@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -12,34 +13,41 @@ import (
 
 // List is the content of a file that contains bearer tokens or webhook secrets.
 type List struct {
-	Secrets []string // the file's whitespace-separated words, without byte order marks (BOMs)
+	Secrets []string // the file's whitespace-separated words, without comments and byte order marks (BOMs)
 	// WithBOM lists the secrets that are preceded by a BOM, with the BOM included. Another application that reads the
 	// same file may treat the BOM as part of the secret.
 	WithBOM  []string
 	Warnings []string // likely formatting errors
+	// StrayWord names the first line that has a word which can't be meant as a secret. It is an error for a caller that
+	// accepts every word.
+	StrayWord error
 }
 
-// ReadList reads a file of whitespace-separated secrets. It returns an error if the file contains none.
+// shortWord is the length in bytes below which a word beside others isn't taken for a secret.
+const shortWord = 16
+
+var (
+	lineBreak    = regexp.MustCompile(`\r\n?|\n`)
+	emailAddress = regexp.MustCompile(`^[<(]?[\pL\pN._+'-]+@[\pL\pN-]+(\.[\pL\pN-]+)+[>):,]?$`)
+)
+
+// ReadList reads a file of whitespace-separated secrets. A short word that starts with # begins a comment, unless it is
+// the file's only word. ReadList returns an error if the file contains no secret.
 func ReadList(path string) (list List, err error) {
 	text, err := readFile(path)
 	if err != nil {
 		return list, fmt.Errorf("a secret can't be read: %w", err)
 	}
-	for word := range strings.FieldsSeq(text) {
-		plain, hasBOM := strings.CutPrefix(word, bom)
-		if plain == "" {
-			continue
+	hasSeveralWords := len(strings.Fields(stripBOMs(text))) > 1
+	for i, line := range lineBreak.Split(text, -1) {
+		words := slices.DeleteFunc(strings.Fields(line), func(word string) bool { return word == bom })
+		if comment := slices.IndexFunc(words, beginsComment); comment >= 0 && hasSeveralWords {
+			words = words[:comment]
 		}
-		if list.Secrets = append(list.Secrets, plain); hasBOM {
-			list.WithBOM = append(list.WithBOM, word)
-		}
+		list.addLine(fmt.Sprintf("line %d of %s", i+1, path), words)
 	}
 	if list.Secrets == nil {
-		return list, fmt.Errorf("the file %s is empty; write the secret into it", path)
-	}
-	for i, line := range strings.Split(stripBOMs(text), "\n") {
-		list.Warnings = append(list.Warnings,
-			TypoWarnings(fmt.Sprintf("line %d of %s", i+1, path), strings.TrimSpace(line))...)
+		return list, fmt.Errorf("the file %s is empty, or has only comments; write the secret into it", path)
 	}
 	if n := len(list.Secrets); n > 1 {
 		list.Warnings = append(list.Warnings, fmt.Sprintf(
@@ -48,6 +56,31 @@ func ReadList(path string) (list List, err error) {
 			path, n))
 	}
 	return list, nil
+}
+
+func beginsComment(word string) bool {
+	word = strings.TrimPrefix(word, bom)
+	return strings.HasPrefix(word, "#") && len(word) < shortWord
+}
+
+// addLine adds a line's words. location identifies the line in messages, which never quote it.
+func (l *List) addLine(location string, words []string) {
+	for _, word := range words {
+		plain, hasBOM := strings.CutPrefix(word, bom)
+		l.Secrets = append(l.Secrets, plain)
+		if hasBOM {
+			l.WithBOM = append(l.WithBOM, word)
+		}
+		if strings.HasPrefix(plain, "#") {
+			l.Warnings = append(l.Warnings,
+				location+" has a valid secret that starts with #; to make it a comment, add a space after the #")
+		}
+		if l.StrayWord == nil && len(words) > 1 && (len(plain) < shortWord || emailAddress.MatchString(plain)) {
+			l.StrayWord = fmt.Errorf("%s has several words, and each would be a valid secret; "+
+				"write only the secret, and put a label after # and a space", location)
+		}
+	}
+	l.Warnings = append(l.Warnings, TypoWarnings(location, stripBOMs(strings.Join(words, " ")))...)
 }
 
 // Password reads a password from a file and removes trailing line breaks. An empty password causes only a warning,

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/jwtauth"
 	"github.com/pawl-go/pawl/service"
 )
@@ -240,10 +241,11 @@ func readFirstSecret(path string, warn func(...string)) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	l, err := readSecrets(path, warn)
+	l, err := secret.ReadList(path)
 	if err != nil {
-		return "", err
+		return "", driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
+	warn(l.Warnings...)
 	return l.Secrets[0], nil
 }
 
