@@ -76,6 +76,11 @@ func checkNewName(path string) error {
 	if flaw := describeNameTypo(path); flaw != "" {
 		return driver.Errorf(driver.ErrMisconfigured, "%s, and no store has this name; remove the character", flaw)
 	}
+	if hasOptions(path) {
+		return driver.Errorf(driver.ErrMisconfigured,
+			"no store has this name, and what follows its ? would be part of the file's name; "+
+				"remove those options, because Pawl sets its own")
+	}
 	return nil
 }
 
@@ -84,7 +89,17 @@ func nameWarnings(path string) []string {
 	if flaw := describeNameTypo(path); flaw != "" {
 		return []string{flaw + "; check that no application uses a second store whose name lacks that character"}
 	}
+	if hasOptions(path) {
+		return []string{"what follows the ? is part of the file's name, and sets no option; " +
+			"check that no application uses a second store whose name lacks it"}
+	}
 	return nil
+}
+
+// hasOptions reports whether the file's name ends like a driver's connection string, as in pawl.db?mode=rwc.
+func hasOptions(path string) bool {
+	_, query, _ := strings.Cut(filepath.Base(path), "?")
+	return strings.Contains(query, "=")
 }
 
 // checkLocation returns an error if SQLite's locking and WAL wouldn't work at path. If the file doesn't exist,

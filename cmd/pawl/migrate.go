@@ -87,9 +87,12 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		}
 		if len(f.Missing) > 0 {
 			display.Printf("The store works, but is incomplete: %s.\n", strings.Join(f.Missing, ". Also, "))
-			return nil
+		} else {
+			display.Printf("The store is ready: %s.\n", f.Guarantee)
 		}
-		display.Printf("The store is ready: %s.\n", f.Guarantee)
+		if store.URL != "" && !store.Mongo() {
+			display.Printf("It is in the schema %s.\n", store.Schema)
+		}
 		return nil
 	})
 	return rules.WrapPartial("the migration is complete", err)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 // wantShell runs a script in dir, checks its exit code and the words in its output, and returns that output.
@@ -166,6 +167,21 @@ func TestSuggestionsOmitPasswords(t *testing.T) {
 	} {
 		if got := withoutPasswords(address); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestSearchPathWithoutASchemaGetsAWarning(t *testing.T) {
+	t.Parallel()
+	const warning = "search_path doesn't select the store"
+	dir, database := t.TempDir(), pgtest.NewDatabase(t)
+	for _, parameter := range []string{"search_path=staging", "options=-c search_path=staging"} {
+		store := " --store '" + pgtest.EditDSN(database, "", parameter) + "'"
+		wantShell(t, dir, "pawl migrate"+store, 0, "It is in the schema pawl", warning)
+		wantShell(t, dir, "pawl check"+store, 0, "schema = pawl", warning)
+		wantShell(t, dir, "pawl run --key v1 --for ci --kind deploy"+store+" -- true", 0, warning)
+		if out := wantShell(t, dir, "pawl check --schema pawl"+store, 0); strings.Contains(out, warning) {
+			t.Errorf("--schema doesn't clear the warning:\n%s", out)
 		}
 	}
 }

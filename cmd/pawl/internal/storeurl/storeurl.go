@@ -29,6 +29,8 @@ type Address struct {
 	Path         string // SQLite file
 	URL, Schema  string // PostgreSQL or MongoDB database; the URL may contain a password
 	PasswordFile string // optional source of that password; a PostgreSQL store rereads it for each new connection
+
+	hasDefaultSchema bool // the user didn't choose Schema
 }
 
 // Parse parses sqlite:PATH, postgres://…, or mongodb://…. The default schema is pawl. Errors never quote name, because
@@ -48,7 +50,15 @@ func Parse(name, schema string) (Address, error) {
 		return Address{}, driver.Errorf(driver.ErrInvalid,
 			"the URL of the store has more than one @; write those in the password as %%40")
 	}
-	return Address{URL: name, Schema: cmp.Or(schema, "pawl")}, nil
+	return Address{URL: name, Schema: cmp.Or(schema, "pawl"), hasDefaultSchema: schema == ""}, nil
+}
+
+// chosenSchema returns "" for the default schema, so that the store can warn if the URL seems to select another one.
+func (a Address) chosenSchema() string {
+	if a.hasDefaultSchema {
+		return ""
+	}
+	return a.Schema
 }
 
 // Inspect reports an existing store's guarantees, settings, and problems, without opening it for use. If it can't
@@ -75,7 +85,7 @@ func (a Address) inspect(ctx context.Context) (facts driver.Facts, err error) {
 		location = "collection " + a.database() + "." + a.Schema
 		facts, err = mongostore.Inspect(ctx, a.URL, &mongostore.Options{Collection: a.Schema})
 	} else {
-		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.Schema})
+		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.chosenSchema()})
 	}
 	if err == nil && facts.Guarantee == "" && facts.Problems == nil {
 		err = driver.Errorf(driver.ErrMisconfigured, "%s", rules.NoStoreMessage("the "+location))
@@ -127,7 +137,7 @@ func (a Address) open(ctx context.Context, mustExist bool, do func(driver.Store)
 }
 
 func (a Address) postgresOptions(mustExist bool) *pgstore.Options {
-	o := &pgstore.Options{Schema: a.Schema, MustExist: mustExist}
+	o := &pgstore.Options{Schema: a.chosenSchema(), MustExist: mustExist}
 	if file, err := os.Stat(a.PasswordFile); err == nil && file.Mode().IsRegular() { // a pipe can be read only once
 		o.Password = func(context.Context) (string, error) {
 			password, _, err := secret.Password(a.PasswordFile) // the first read already reported any warnings
@@ -150,6 +160,7 @@ func (a Address) TempSibling() (_ Address, remove func() (location string, err e
 			func() (string, error) { return "directory " + dir, os.RemoveAll(dir) }, nil
 	}
 	a.Schema = "pawl_bench_" + uuid.NewString()[:8]
+	a.hasDefaultSchema = false
 	if a.Mongo() {
 		return a, a.dropCollections, nil
 	}
