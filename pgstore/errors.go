@@ -135,14 +135,13 @@ func isStatementCanceled(err error) bool {
 	return ok && server.Code == "57014"
 }
 
-// isConnectionLimit reports whether the server, or PgBouncer, rejected a connection because it has too many.
-func isConnectionLimit(err error) bool {
+// mayBeConnectionLimit reports whether the server or a pooler rejected a new connection, so that the existing ones may
+// still work. Each pooler has its own code and text for its limit, so only a rejected login and a shutdown don't count.
+func mayBeConnectionLimit(err error) bool {
+	_, isConnecting := errors.AsType[*pgconn.ConnectError](err)
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	if ok && e.Code == "08P01" { // PgBouncer uses this code for all of its own errors
-		return strings.Contains(e.Message, "max_client_conn") ||
-			strings.Contains(e.Message, "client connections exceeded") // the limit of a user or a database
-	}
-	return ok && e.Code == "53300"
+	return isConnecting && ok &&
+		!strings.HasPrefix(e.Code, "28") && !strings.HasPrefix(e.Code, "57") && !isPoolerLoginError(e)
 }
 
 // isOutage reports whether an error that didn't come from the server is a network failure, a timeout, a
@@ -243,7 +242,7 @@ func explainConnectError(err error, to *pgx.ConnConfig) error {
 		return misconfigured("the pooler rejected the login: %s; "+
 			"correct the connection string or the password, or the pooler's users and databases%s",
 			server.Message, hints)
-	case server != nil && !isTransient(server):
+	case server != nil && !isTransient(server) && server.Code != "XX000": // some poolers use it for their limit
 		return misconfigured("PostgreSQL rejected the connection: %s (SQLSTATE %s); "+
 			"correct the connection string, or the role's settings%s", server.Message, server.Code, hints)
 	case isNotPrimary(err):

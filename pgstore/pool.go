@@ -200,14 +200,16 @@ func acquireFromPool[C any](
 		if err == nil {
 			return conn, nil
 		}
-		if !isConnectionLimit(err) || s.pool.Stat().TotalConns() == 0 {
+		if !mayBeConnectionLimit(err) || s.pool.Stat().TotalConns() == 0 {
 			s.poolSlots.release()
 			return none, err
 		}
 		time.AfterFunc(connectionLimitBackoff, s.poolSlots.release)
 		s.connectionLimitWarning.Do(func() {
-			s.options.Logger.WarnContext(ctx, "PostgreSQL allows fewer connections than pool_max_conns, "+
-				"so calls wait for the existing ones; raise the server's limit, or lower pool_max_conns")
+			s.options.Logger.WarnContext(ctx, "PostgreSQL or its pooler rejected another connection, "+
+				"so calls wait for the existing ones; "+
+				"if it allows fewer connections than pool_max_conns, raise its limit, or lower pool_max_conns",
+				"error", summarizeError(err))
 		})
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -216,17 +215,4 @@ func TestCallsWaitIfServerAllowsFewerConnections(t *testing.T) {
 		})
 	}
 	callers.Wait()
-}
-
-func TestEachClientLimitOfPgBouncerIsRecognized(t *testing.T) {
-	for message, want := range map[string]bool{
-		"no more connections allowed (max_client_conn)":             true,
-		"client connections exceeded (max_user_client_connections)": true,
-		"client connections exceeded (max_db_client_connections)":   true,
-		"query_wait_timeout": false,
-	} {
-		if got := isConnectionLimit(&pgconn.PgError{Code: "08P01", Message: message}); got != want {
-			t.Errorf("%q: got %t", message, got)
-		}
-	}
 }
