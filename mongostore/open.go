@@ -251,8 +251,7 @@ func connect(uri string, o *Options) (*Store, error) {
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
 			return nil, classify(dns, driver.ErrUnavailable)
 		}
-		return nil, misconfigured("MongoDB's driver can't use the connection string; " +
-			"check its hosts, options, and files, remove w and journal, and percent-encode the password")
+		return nil, explainInvalidURI(uri)
 	}
 	s.db = s.client.Database(name[1], options.Database().SetRegistry(s.registry))
 	s.locks = s.db.Collection(o.Collection + ".locks")

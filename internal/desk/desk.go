@@ -64,6 +64,11 @@ func New(gate *core.Gate, list []Rule) (*Desk, error) {
 	if d.rules, err = parseRules(list, d.identity.Timings.MaxGrantLifetime); err != nil {
 		return nil, err
 	}
+	for _, r := range list {
+		for _, warning := range LimitWarnings(r.UpTo) {
+			gate.Logger().Warn("pawl: check the approval rule", "kind", r.Kind, "warning", warning)
+		}
+	}
 	if _, counts := d.store.(driver.Counter); !counts && d.rules.needsCounter() {
 		return nil, driver.Errorf(driver.ErrMisconfigured,
 			"a %T doesn't support rules with a daily quota or requester-only confirmation; "+

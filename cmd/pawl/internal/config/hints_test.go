@@ -109,3 +109,23 @@ func TestUnknownVariables(t *testing.T) {
 		t.Errorf("the warnings are %s", all)
 	}
 }
+
+func TestLimitWithAnUnlikelyCurrencyGetsAWarning(t *testing.T) {
+	for limit, want := range map[string]bool{
+		"1 200.50 USD": true, "1 200": true, "20.00 USD per day": true, "20.00 USD": false, "20": false,
+	} {
+		c, err := Load(write(t, validConfig+"approvals: [{kind: pay, up_to: '"+limit+"'}]"), nil)
+		if err != nil || strings.Contains(strings.Join(c.Warnings(), "\n"), "matches nothing") != want {
+			t.Errorf("%s: the warnings are %q; error: %v", limit, c.Warnings(), err)
+		}
+	}
+}
+
+func TestErrorNamesAMergeKey(t *testing.T) {
+	for _, lines := range []string{"kinds: {a: &a {call_timeout: 5s}, b: {<<: *a}}", "kinds: {<<: {a: {}}}"} {
+		_, err := Load(write(t, validConfig+lines), nil)
+		if err == nil || !strings.Contains(err.Error(), "merge keys") {
+			t.Errorf("%s: got %v", lines, err)
+		}
+	}
+}

@@ -97,6 +97,9 @@ func (c Config) approvalWarnings() []string {
 	}
 	a := c.listApproverSources(people)
 	warnings := slices.Concat(c.missingRuleWarnings(), c.similarKindWarnings(), c.unusedRoleWarnings())
+	for _, r := range c.Approvals {
+		warnings = append(warnings, desk.LimitWarnings(r.UpTo)...)
+	}
 	if slices.ContainsFunc(c.Approvals, func(r Rule) bool { return !r.Free }) {
 		warnings = slices.Concat(warnings,
 			c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a))

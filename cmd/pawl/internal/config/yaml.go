@@ -152,6 +152,9 @@ func isZero(n *yaml.Node) bool {
 
 // checkEntry checks one key and value of a mapping that is decoded into t, which is a map or struct type.
 func (c *Config) checkEntry(key, value *yaml.Node, t reflect.Type) []string {
+	if key.ShortTag() == "!!merge" {
+		return []string{linePrefix(key.Line) + "YAML merge keys (<<) aren't supported; write out each key"}
+	}
 	if t.Kind() == reflect.Map {
 		c.warnOfStrayCharacter(key, "the name")
 		return c.checkNode(value, t.Elem(), key.Value)
