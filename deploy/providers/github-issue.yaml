@@ -15,7 +15,7 @@ secret_files: {token: github.token}
 headers:
   Authorization: "Bearer {{secrets.token}}"
   Accept: application/vnd.github+json
-  X-GitHub-Api-Version: "2022-11-28"   # so that a new default version can't change the fields below
+  X-GitHub-Api-Version: "2026-03-10"   # so that a new default version can't change the fields below
 call_timeout: 15s   # [problems]: GitHub times out a request after 10 seconds
 
 example: {title: The export fails, body: It stops after 100 rows.}
