@@ -51,6 +51,8 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 			"pawl run --config pawl.yaml --ask --for ci --grant $stage --wait 30s -- true 2>&1 | tee started",
 	} {
 		dir := newStoreWithRule(t)
+		// Enable the rule, whose log message would otherwise look like the start of the wait.
+		wantShell(t, dir, "pawl ask first --config pawl.yaml --for ci --kind command.run --details {}", 9)
 		c := exec.CommandContext(t.Context(), "bash", "-c", "for stage in canary production; do "+step+"; done")
 		c.Dir, c.Env = dir, command(t, dir).Env
 		keyboard := attachTerminal(t, c)
