@@ -17,7 +17,22 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// withHistory adds 300 requests over 25 days. Bob and Dana take turns, and every 25th approved action never runs.
+// addRoutineRequests adds n requests that succeed: auto-approved coupons, and commands that Carol approves.
+func (s *site) addRoutineRequests(n int) {
+	for i := range n {
+		name := fmt.Sprint("job-", len(s.ids))
+		if i%9 != 0 {
+			s.autoApprove(name)
+			continue
+		}
+		s.ask("alice", name, commandIntent("deploy", name), "")
+		s.answer("carol", name, true, "")
+		s.run("grant", name, commandIntent("deploy", name), api.Succeeded)
+	}
+}
+
+// withHistory adds 3,000 requests over 25 days. Of these, 300 are credits, which Bob and Dana decide in turns. Every
+// 25th credit is approved and never runs.
 func (s *site) withHistory() *site {
 	s.listPeople(
 		approvals.Person{Name: "alice", DisplayName: "Alice Moreau", OtherNames: []string{"a@example.com"}},
@@ -38,6 +53,7 @@ func (s *site) withHistory() *site {
 			s.answer(approver, name, true, "")
 			s.run("grant", name, intent, api.Succeeded)
 		}
+		s.addRoutineRequests(9)
 		s.clock.Advance(2 * time.Hour)
 	}
 	return s
@@ -70,21 +86,25 @@ func TestExportHasExactlyTheListedRequests(t *testing.T) { // [L2]
 	audrey := s.signIn("audrey")
 	for query, want := range map[string]int{
 		"":                                     300,
+		"kind=&view=never-ran":                 12,
+		"kind=&by=carol":                       300,
 		"status=denied":                        24,
 		"view=denied&by=bob":                   12,
 		"by=bob+lindqvist":                     132,
 		"by=Lindqvist":                         132,
 		"for=Alice+Moreau+at+acme&tenant=acme": 300,
 		"by=alice":                             0,
-		"view=never-ran":                       12,
 		"status=expired":                       24,
 		"for=Alice+Moreau&q=SUP-110":           10,
 		"for=a@example.com&search=A-51":        100,
 		"for=Dana+Whitfield":                   0,
 		"tenant=globex":                        0,
-		"since=" + ago(21):                     10,
+		"kind=&since=" + ago(21):               100,
 		"by=dana&from=" + ago(21) + "&until=" + ago(13): 2,
 	} {
+		if !strings.HasPrefix(query, "kind=") { // each pass over all kinds is slow in the memory store
+			query = "kind=credit.create&" + query
+		}
 		p := audrey.get("requests?" + query).wantText(200)
 		listed := p.requestIDs()
 		for p.findAll(`(rel="next")`) != nil {
@@ -98,7 +118,7 @@ func TestExportHasExactlyTheListedRequests(t *testing.T) { // [L2]
 		}
 	}
 	operations := audrey.get("operations.csv?for=Alice+Moreau&status=succeeded&since=" + ago(21))
-	if got := operations.column("grant"); len(got) != 8 {
+	if got := operations.column("grant"); len(got) != 98 {
 		t.Errorf("got the operations %v", got)
 	}
 }
@@ -190,17 +210,25 @@ func TestActionThatWasRequestedAgainLeavesTheInbox(t *testing.T) {
 	dana.get("?tenant=acme").wantText(200, "ticket/2", "!action never ran")
 }
 
-func TestSearchOfRequestsSaysWhenItIsCutOff(t *testing.T) {
+func TestNewerRequestsDoNotHideOlderOnes(t *testing.T) {
 	s := newSite(t)
-	s.ask("alice", "old", credit(), "")
-	s.answer("dana", "old", true, "")
-	for n := range 2100 {
-		s.autoApprove(fmt.Sprint(n))
+	approveAndExpire := func(name string) {
+		s.ask("alice", name, credit(), "")
+		s.answer("dana", name, true, "")
+		s.clock.Advance(time.Hour)
 	}
+	approveAndExpire("old")
+	until := s.clock.Now().UTC().Format(time.RFC3339)
+	s.addRoutineRequests(3000)
+	approveAndExpire("new")
 	bob := s.signIn("bob")
-	bob.get("").wantText(200, "Only the requests since")
+	bob.get("").wantText(200, "2 approved actions never ran", "!Only the requests since")
+	bob.get("health").wantText(200, "2 approved actions never ran")
+	if got := bob.get("requests?to="+until).wantText(200, "!only goes back").requestIDs(); len(got) != 1 {
+		t.Errorf("the earlier period has %q", got)
+	}
 	p := bob.get("requests?by=dana").wantText(200, "only goes back", "!Nothing matches")
-	if got := slices.Concat(p.next().requestIDs(), bob.get("requests.csv?by=dana").column("id")); len(got) != 2 {
+	if got := slices.Concat(p.next().requestIDs(), bob.get("requests.csv?by=dana").column("id")); len(got) != 3 {
 		t.Errorf("the next page and the export have %q", got)
 	}
 }

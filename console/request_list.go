@@ -162,6 +162,7 @@ func serveRequestList(v *pageContext) error {
 	if err != nil {
 		return err
 	}
+	q.FollowCursor = true
 	l, err := v.readRequests("requests", q)
 	if err != nil {
 		return err

@@ -24,6 +24,8 @@ type Query struct {
 	// Recent ends the scan at requests that were submitted too early to expire after Since. It also omits those that
 	// were requested again under the ID that Pawl suggests.
 	Recent bool
+	// FollowCursor continues for up to maxScansPerPage scans while the page is empty or, with Recent, isn't full.
+	FollowCursor bool
 }
 
 // prepareQuery validates a query, and resolves its requester to principals, so that the store can use its index.

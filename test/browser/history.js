@@ -1,4 +1,4 @@
-// Looking back at 300 requests, in at most three steps from the inbox.
+// Looking back at 3,000 requests, in at most three steps from the inbox.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -23,6 +23,8 @@ for (const javaScriptEnabled of [true, false]) test(`questions about the past, J
   await go("");
   await follow(page, "All that never ran");
   const listed = await cells(page, "ticket");
+  await follow(page, "Search further");
+  listed.push(...await cells(page, "ticket"));
   assert.equal(listed.length, 12);
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByText("Download this list").click()]);
   assert.deepEqual([...new Set(readFileSync(await download.path(), "utf8").match(/SUP-\d+/g))], listed);
