@@ -84,7 +84,8 @@ func serveRequest(v *pageContext) error {
 	}
 	// Never auto-refresh a page that has decision buttons: its content could change just before a click.
 	tone := r.State().Tone
-	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off" && r.Status != rules.RequestExpired
+	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off" &&
+		r.Status != rules.RequestExpired && r.state != "failed"
 	return v.render("request", "Request for approval", p)
 }
 

@@ -23,7 +23,7 @@ type healthPage struct {
 // OpenProblems returns the number of items that the page lists first.
 func (p healthPage) OpenProblems() int {
 	n := p.Problems + p.Warnings + len(p.Unsettled.Rejections)
-	counts := []int{p.Unsettled.NeedOperator, p.Disputed, len(p.NeverRan.Rows)}
+	counts := []int{p.Unsettled.NeedOperator, p.Disputed, len(p.Unfulfilled.Rows)}
 	if p.Backlog != nil {
 		counts = append(counts, p.Backlog.Undelivered, p.Backlog.Expiring)
 	}
@@ -43,7 +43,7 @@ func serveHealth(v *pageContext) (err error) {
 		return err
 	}
 	v.Now, v.Section = p.Now, "health"
-	if p.NeverRan, err = v.readNeverRan(); err != nil {
+	if p.Unfulfilled, err = v.readUnfulfilled(); err != nil {
 		return err
 	}
 	if err := p.readApprovals(v); err != nil {

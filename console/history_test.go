@@ -272,3 +272,25 @@ func TestSignInErrorsKeepTheirCause(t *testing.T) { // [S2]
 		t.Errorf("the log has too much:\n%s", log)
 	}
 }
+
+func TestFailedApprovedActionIsInTheInboxAndHealth(t *testing.T) {
+	s := newSite(t)
+	for _, name := range []string{"declined", "retried"} {
+		s.ask("alice", name, credit(), "")
+		s.answer("dana", name, true, "")
+		s.run("grant", name, credit(), api.Failed)
+	}
+	bob := s.signIn("bob")
+	bob.get("health").wantText(200, "2 approved actions failed in")
+	if got := bob.get("").findAll(`class="state ask">(failed)`); len(got) < 2 {
+		t.Errorf("the inbox has the amber labels %q", got)
+	}
+	s.signIn("gil").get("").wantText(200, "!failed")
+	s.ask("alice", "retried/2", credit(), "")
+	bob.get("").wantText(200, "1 approved action failed")
+	s.answer("dana", "retried/2", true, "")
+	s.clock.Advance(time.Hour)
+	bob.get("").wantText(200, "2 approved actions failed or never ran")
+	s.clock.Advance(7 * 24 * time.Hour)
+	bob.get("").wantText(200, "!failed")
+}

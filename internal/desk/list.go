@@ -184,7 +184,7 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 }
 
 func (p *pageBuilder) needsAnotherScan(q Query) bool {
-	return q.FollowCursor && p.next != "" && (len(p.list) == 0 || q.Recent && !p.truncatedAt.IsZero())
+	return q.FollowCursor && p.next != "" && (len(p.list) == 0 || q.Unfulfilled && !p.truncatedAt.IsZero())
 }
 
 // List returns one page of the requests that the user can read: pending requests first, and then the others. The
@@ -195,7 +195,7 @@ func (d *Desk) List(ctx context.Context, user User, f Query) (Page, error) {
 		return Page{}, err
 	}
 	page := &pageBuilder{size: query.Limit, next: f.Cursor}
-	if page.next == "" && query.Status != "" && !query.Waiting {
+	if page.next == "" && (query.Status != "" || query.Unfulfilled) && !query.Waiting {
 		page.next = nonPendingPrefix
 	}
 	counts, err := d.fill(ctx, query, page)
@@ -253,7 +253,7 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 			return err
 		}
 		for _, known := range read.Items {
-			if prefix == nonPendingPrefix && d.isTooOldForRecent(query.Query, known.Request) {
+			if prefix == nonPendingPrefix && d.isTooOldForUnfulfilled(query.Query, known.Request) {
 				page.next = ""
 				return nil
 			}

@@ -60,7 +60,7 @@ func (d *Desk) endedBeforePeriod(query listQuery, req *driver.Request) (bool, er
 // lateRevocationsCursor returns the cursor of the last phase, or "" if no revoked request can match the query.
 func lateRevocationsCursor(query listQuery) string {
 	switch {
-	case query.Status != "" && query.Status != rules.RequestWithdrawn || query.Approver != "":
+	case query.Status != "" && query.Status != rules.RequestWithdrawn || query.Approver != "" || query.Unfulfilled:
 		return ""
 	case query.Until.IsZero():
 		return revokedLatePrefix

@@ -21,10 +21,10 @@ type Query struct {
 	Requester, Approver string
 	// NeverRan selects the requests for which rules.NeverRan holds.
 	NeverRan bool
-	// Recent ends the scan at requests that were submitted too early to expire after Since. It also omits those that
-	// were requested again under the ID that Pawl suggests.
-	Recent bool
-	// FollowCursor continues for up to maxScansPerPage scans while the page is empty or, with Recent, isn't full.
+	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
+	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
+	Unfulfilled bool
+	// FollowCursor continues for up to maxScansPerPage scans while the page is empty or, with Unfulfilled, isn't full.
 	FollowCursor bool
 }
 
@@ -59,6 +59,9 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 	if q.NeverRan && !rules.NeverRan(known) || q.Requester != "" && !d.matchesName(q.Requester, req, req.For) {
 		return false
 	}
+	if q.Unfulfilled && !rules.NeverRan(known) {
+		return hasFailed(known) && q.covers(known.Operation.SettledAt)
+	}
 	if q.Approver != "" {
 		decision := rules.EntryApproval
 		if q.Status == rules.RequestDenied {
@@ -72,6 +75,8 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 		rules.WasStopped(known) && q.covers(known.Operation.SettledAt) ||
 		slices.ContainsFunc(rules.RequestLog(known), func(e driver.RequestEntry) bool { return q.covers(e.At) })
 }
+
+func hasFailed(known driver.Known) bool { return rules.RequestStatus(known) == driver.Failed.String() }
 
 func (q Query) covers(t time.Time) bool {
 	return !t.Before(q.Since) && (q.Until.IsZero() || t.Before(q.Until))
@@ -99,7 +104,7 @@ func (d *Desk) matchesApproverName(name string, req *driver.Request, user driver
 
 // isSuperseded reports whether q omits req because a later request for its action is open or was decided.
 func (d *Desk) isSuperseded(ctx context.Context, q Query, req *driver.Request) (bool, error) {
-	if !q.Recent {
+	if !q.Unfulfilled {
 		return false, nil
 	}
 	next, err := d.find(ctx, rules.GrantOperationID(d.identity, req.For.Tenant, rules.NextID(req.Use.Name)))
@@ -109,9 +114,9 @@ func (d *Desk) isSuperseded(ctx context.Context, q Query, req *driver.Request) (
 	return rules.RequestStatus(next) != rules.RequestExpired || rules.NeverRan(next), nil
 }
 
-// isTooOldForRecent reports whether a scan can end at req, because no rule here lets it stay open until q.Since.
-func (d *Desk) isTooOldForRecent(q Query, req *driver.Request) bool {
+// isTooOldForUnfulfilled reports whether a scan can end at req, because no rule lets it stay open until q.Since.
+func (d *Desk) isTooOldForUnfulfilled(q Query, req *driver.Request) bool {
 	age := q.Since.Sub(req.AskedAt)
-	return q.Recent && age > 0 &&
+	return q.Unfulfilled && age > 0 &&
 		!slices.ContainsFunc(d.rules, func(r rule) bool { return age <= r.AnswerWithin+r.StartWithin })
 }
