@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/service"
 )
 
 // addRoutineRequests adds n requests that succeed: auto-approved coupons, and commands that Carol approves.
@@ -293,4 +294,22 @@ func TestFailedApprovedActionIsInTheInboxAndHealth(t *testing.T) {
 	bob.get("").wantText(200, "2 approved actions failed or never ran")
 	s.clock.Advance(7 * 24 * time.Hour)
 	bob.get("").wantText(200, "!failed")
+}
+
+func TestActionThatNeverRanNamesLaterDuplicates(t *testing.T) { // [S1]
+	s := newSite(t)
+	for _, name := range []string{"earlier", "lapsed", "paid"} {
+		requester := map[bool]string{true: "erin", false: "alice"}[name == "lapsed"]
+		s.ask(requester, name, credit(), "")
+		s.answer("dana", name, true, "")
+		if name != "lapsed" {
+			s.run("grant", name, credit(), api.Succeeded)
+		}
+		s.clock.Advance(time.Hour)
+	}
+	dana := s.signIn("dana")
+	dana.get("").wantText(200, "1 approved action never ran", "Same action later, as paid: succeeded", "!earlier")
+	dana.get("requests?view=never-ran").wantText(200, "same action succeeded")
+	s.addUser("erin", "acme", service.Execute)
+	s.signIn("erin").get("").wantText(200, "1 approved action never ran", "!Same action")
 }

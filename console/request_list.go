@@ -163,6 +163,7 @@ func serveRequestList(v *pageContext) error {
 		return err
 	}
 	q.FollowCursor = true
+	q.LaterDuplicates = true
 	l, err := v.readRequests("requests", q)
 	if err != nil {
 		return err

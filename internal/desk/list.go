@@ -207,6 +207,9 @@ func (d *Desk) List(ctx context.Context, user User, f Query) (Page, error) {
 		return Page{}, err
 	}
 	reviews, err := d.buildReviews(ctx, query.user, page.list...)
+	if err == nil && f.LaterDuplicates {
+		err = d.addLaterDuplicates(ctx, query.user, page.list, reviews)
+	}
 	return Page{Reviews: reviews, Next: page.next, Counts: counts, TruncatedAt: page.truncatedAt}, err
 }
 

@@ -26,6 +26,8 @@ type Query struct {
 	Unfulfilled bool
 	// FollowCursor continues for up to maxScansPerPage scans while the page is empty or, with Unfulfilled, isn't full.
 	FollowCursor bool
+	// LaterDuplicates sets Review.SameAction for the actions that failed or never ran.
+	LaterDuplicates bool
 }
 
 // prepareQuery validates a query, and resolves its requester to principals, so that the store can use its index.
@@ -119,4 +121,28 @@ func (d *Desk) isTooOldForUnfulfilled(q Query, req *driver.Request) bool {
 	age := q.Since.Sub(req.AskedAt)
 	return q.Unfulfilled && age > 0 &&
 		!slices.ContainsFunc(d.rules, func(r rule) bool { return age <= r.AnswerWithin+r.StartWithin })
+}
+
+// addLaterDuplicates adds the later identical actions to the reviews of those in list that failed or never ran, so that
+// a refund that was paid under another ID doesn't look owed.
+func (d *Desk) addLaterDuplicates(ctx context.Context, user User, list []driver.Known, reviews []Review) error {
+	warnings, err := d.buildWarnings(ctx, slices.DeleteFunc(slices.Clone(list), func(known driver.Known) bool {
+		return !hasFailed(known) && !rules.NeverRan(known)
+	}))
+	if err != nil {
+		return err
+	}
+	for i, known := range list {
+		w := warnings[known.Request.ID]
+		if w == nil {
+			continue
+		}
+		for _, other := range w.shown {
+			// There is nothing to decide, so even the status requires read access, which the ID indicates [S1].
+			if same := d.describeDuplicate(user, other); same.OperationID != "" && same.At.After(reviews[i].AskedAt) {
+				reviews[i].SameAction = append(reviews[i].SameAction, same)
+			}
+		}
+	}
+	return nil
 }
