@@ -51,7 +51,8 @@ type Review struct {
 	Events []admin.Event `json:"events,omitempty"`
 
 	// DisplayNames maps the principals in For, Approved, Candidates, and the sources of Events to display names. A name
-	// comes from [People], or else from the user's identity provider, so always show the principal next to it.
+	// comes from [People], or else from the user's identity provider, so always show the principal next to it. If
+	// neither has a name, it is the one that People had when the user acted.
 	DisplayNames map[string]string `json:"display_names,omitempty"`
 
 	// SettledAt is when the action succeeded or failed.

@@ -313,3 +313,21 @@ func TestActionThatNeverRanNamesLaterDuplicates(t *testing.T) { // [S1]
 	s.addUser("erin", "acme", service.Execute)
 	s.signIn("erin").get("").wantText(200, "1 approved action never ran", "!Same action")
 }
+
+func TestHistoryKeepsTheNamesOfRemovedUsers(t *testing.T) {
+	s := newSite(t)
+	s.listPeople(
+		approvals.Person{Name: "erin", OtherNames: []string{"sub-1"}},
+		approvals.Person{Name: "maria", OtherNames: []string{"sub-2"}})
+	s.ask("erin", "by-name", credit(), "")
+	s.answer("maria", "by-name", true, "")
+	s.ask("sub-1", "by-alias", credit(), "")
+	s.answer("sub-2", "by-alias", true, "")
+	s.listPeople(approvals.Person{Name: "bob"})
+	bob := s.signIn("bob")
+	for _, query := range []string{"by=maria", "for=erin", "q=erin"} {
+		bob.get("requests?"+query).wantText(200, "by-name", "by-alias", "!sub-1", "maria sub-2")
+	}
+	bob.get("requests?by=erin").wantText(200, "Nothing matches")
+	bob.get("operations/{by-alias}").wantText(200, "erin at acme")
+}

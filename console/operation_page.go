@@ -17,6 +17,7 @@ import (
 type operationPage struct {
 	access.OperationDetail // current state, history, and what this user can do
 	Timeline               timeline
+	Requester              namedUser
 	Outcome                string // the outcome that the resolution form records
 }
 
@@ -42,9 +43,13 @@ func serveOperation(v *pageContext) error {
 	if err != nil {
 		return err
 	}
+	p.Requester = v.NameOf(p.Caller)
 	var names map[string]string
 	if r != nil && r.OperationID == p.ID.String() {
 		names = r.DisplayNames
+		if p.Caller.SameIdentity(r.Requester()) {
+			p.Requester = v.NameBeside(r.Review, r.For)
+		}
 	}
 	p.Timeline = buildTimeline(p.OperationDetail, names, v.Zone)
 	v.Live = !p.Status.Settled() && v.Reloadable()

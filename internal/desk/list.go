@@ -129,7 +129,7 @@ func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
 		return true
 	}
 	text := strings.ToLower(strings.Join([]string{
-		req.Use.Name, req.For.Principal, d.displayNames(req, nil)[req.For.Principal],
+		req.Use.Name, req.For.Principal, strings.Join(d.recordedNames(req, req.For), "\n"),
 		reasonOf(req), req.Intent.Kind, req.Intent.Details,
 	}, "\n"))
 	for _, word := range query.words {

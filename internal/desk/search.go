@@ -45,6 +45,9 @@ func (d *Desk) prepareQuery(ctx context.Context, user User, q Query) (listQuery,
 		principals = append(principals, listed.names()...)
 	}
 	if len(principals) == 1 {
+		if len(d.People().byName) > 0 { // it can be a removed entry, whose aliases only the requests have
+			return query, nil
+		}
 		found, err := d.store.Requests(ctx, driver.RequestFilter{Principals: principals, Limit: 1})
 		if err != nil || len(found.Items) == 0 { // it can be a name from an identity provider, which has no index
 			return query, err
@@ -84,13 +87,24 @@ func (q Query) covers(t time.Time) bool {
 	return !t.Before(q.Since) && (q.Until.IsZero() || t.Before(q.Until))
 }
 
-// matchesName is like People.Matches, but also accepts the display name that req has from the user's identity provider.
-func (d *Desk) matchesName(name string, req *driver.Request, user driver.Caller) bool {
-	if d.People().Matches(name, user) {
-		return true
+// recordedNames returns the name that req shows for a user, and those that the people list had for them at the time.
+func (d *Desk) recordedNames(req *driver.Request, user driver.Caller) (names []string) {
+	if shown := d.displayNames(req, nil)[user.Principal]; shown != "" {
+		names = append(names, shown)
 	}
-	shown := d.displayNames(req, nil)[user.Principal]
-	return shown != "" && spelling.Alike(strings.TrimSuffix(name, " at "+user.Tenant), shown)
+	for _, e := range req.Log {
+		if e.Person != "" && AuthorOf(req, e).SameIdentity(user) {
+			names = append(names, e.Person)
+		}
+	}
+	return names
+}
+
+// matchesName is like People.Matches, but also accepts the user's recordedNames.
+func (d *Desk) matchesName(name string, req *driver.Request, user driver.Caller) bool {
+	return d.People().Matches(name, user) || slices.ContainsFunc(d.recordedNames(req, user), func(other string) bool {
+		return spelling.Alike(strings.TrimSuffix(name, " at "+user.Tenant), other)
+	})
 }
 
 // matchesApproverName is like matchesName, but also accepts one word of a name, such as Bob, unless that names a
@@ -99,7 +113,7 @@ func (d *Desk) matchesApproverName(name string, req *driver.Request, user driver
 	if d.matchesName(name, req, user) {
 		return true
 	}
-	words := append(strings.Fields(d.displayNames(req, nil)[user.Principal]), user.Principal)
+	words := append(strings.Fields(strings.Join(d.recordedNames(req, user), " ")), user.Principal)
 	return len(d.People().findAllByName(name)) == 0 &&
 		slices.ContainsFunc(words, func(word string) bool { return spelling.Alike(name, word) })
 }
