@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
@@ -330,4 +332,23 @@ func TestHistoryKeepsTheNamesOfRemovedUsers(t *testing.T) {
 	}
 	bob.get("requests?by=erin").wantText(200, "Nothing matches")
 	bob.get("operations/{by-alias}").wantText(200, "erin at acme")
+}
+
+func TestApproverWithoutRoleIsToldSo(t *testing.T) {
+	const notice = "No approval rule names any of your roles"
+	s := newSite(t)
+	s.listPeople(approvals.Person{Name: "bob"})
+	s.signIn("dana").get("").wantText(200, notice, "administrator: dana", "!You need a role")
+	s.signIn("bob").get("").wantText(200, "!"+notice)
+	s.signIn("audrey").get("").wantText(200, "!"+notice)
+
+	for role, want := range map[string]string{"lead": "You need a role", "": "!" + notice} {
+		gate := must.Value(pawl.New(t.Context(), s.store, &pawl.Config{Passive: true}))
+		t.Cleanup(func() { _ = gate.Close() })
+		desk := must.Value(approvals.New(t.Context(), gate, approvals.Rule{Kind: "card.refund", Role: role}))
+		server := must.Value(service.New(t.Context(), gate, s.tokens.Authenticate, &service.Options{Approvals: desk}))
+		server.Stop()
+		s.console = must.Value(console.New(server, console.Options{URL: prefix, Tokens: true}))
+		s.signIn("dana").get("").wantText(200, want)
+	}
 }

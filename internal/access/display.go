@@ -36,3 +36,14 @@ func (s *Session) LimitOf(r approvals.Review) (desk.Limit, bool) {
 
 // People returns the people list. Like NameOf, it checks no permission.
 func (s *Session) People() *desk.People { return s.gates.people() }
+
+// A RoleGap describes an approver who has none of the roles that the rules name.
+type RoleGap = desk.RoleGap
+
+// RoleGap returns nil unless the credential belongs to such an approver. It doesn't use the store.
+func (s *Session) RoleGap() *RoleGap {
+	if s.gates.desk == nil || s.Require(Approve) != nil {
+		return nil
+	}
+	return s.gates.desk.RoleGapOf(s.describeUser(s.credential.Caller, nil))
+}

@@ -130,6 +130,21 @@ func (d *Desk) checkEligible(user User, req *driver.Request, r rule) error {
 	return nil
 }
 
+// A RoleGap describes an approver who has none of the roles that the rules name.
+type RoleGap struct {
+	AllRules bool // every rule that takes decisions requires a role
+}
+
+// RoleGapOf returns nil if the user has a role that a rule names, or if no rule names one.
+func (d *Desk) RoleGapOf(user User) *RoleGap {
+	roles := d.People().Roles(user.Caller, user.Groups)
+	if !slices.ContainsFunc(d.rules, func(r rule) bool { return r.Role != "" }) ||
+		slices.ContainsFunc(d.rules, func(r rule) bool { return slices.Contains(roles, r.Role) }) {
+		return nil
+	}
+	return &RoleGap{AllRules: !slices.ContainsFunc(d.rules, func(r rule) bool { return !r.Free && r.Role == "" })}
+}
+
 // isRequester reports whether the user is certainly the requester: the same identity, or the same entry in the people
 // list. It grants access, so lookalike names don't match.
 func (d *Desk) isRequester(p User, req *driver.Request) bool {
