@@ -57,8 +57,8 @@ func (v *pageContext) sendCSV(e api.Export, write func(io.Writer) (api.ExportSta
 		if err != nil {
 			return written, err
 		}
-		if written.MissingAmounts > 0 { // the name is all that a browser shows of a download
-			d.name += fmt.Sprintf("-%d-without-amount", written.MissingAmounts)
+		if written.AmountGaps > 0 { // the name is all that a browser shows of a download
+			d.name += fmt.Sprintf("-%d-without-amount", written.AmountGaps)
 		}
 		return written, d.flush()
 	})

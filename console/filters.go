@@ -50,6 +50,9 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 		return q, err
 	}
 	q.Until, err = v.parseTime("to", 1)
+	if err == nil && !q.Until.IsZero() && !q.Since.Before(q.Until) {
+		err = errInvalid("the period must start before it ends; check its first and last day")
+	}
 	return q, err
 }
 

@@ -131,6 +131,7 @@ func TestExportsRejectWhatTheyDoNotApply(t *testing.T) {
 	for _, name := range []string{"requests", "operations", "admin-log"} {
 		for _, query := range []string{
 			"sinec=2026-01-01", "status=nothing", "since=soon", "from=2026-01-01&since=2026-02-01",
+			"from=2026-02-02&to=2026-02-01",
 		} {
 			audrey.get(name + ".csv?" + query).wantText(400)
 		}
@@ -350,5 +351,15 @@ func TestApproverWithoutRoleIsToldSo(t *testing.T) {
 		server.Stop()
 		s.console = must.Value(console.New(server, console.Options{URL: prefix, Tokens: true}))
 		s.signIn("dana").get("").wantText(200, want)
+	}
+}
+
+func TestExportNameIgnoresKindsWithoutAmounts(t *testing.T) {
+	s := newSite(t)
+	s.addRoutineRequests(2)
+	for _, name := range []string{"requests.csv", "operations.csv"} {
+		if file := s.signIn("audrey").get(name).Header().Get("Content-Disposition"); !strings.Contains(file, name) {
+			t.Errorf("got %s, want %s", file, name)
+		}
 	}
 }

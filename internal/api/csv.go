@@ -31,7 +31,7 @@ type csvWriter struct {
 	header []string // nil after the first page
 	rows   int      // number of rows passed to out, including those of a failed write
 
-	hasAmounts    map[string]bool // whether a kind is expected to have them
+	hasAmounts    map[string]bool // whether any action of a kind has one
 	withoutAmount map[string]int  // numbers of actions, by kind
 }
 
@@ -41,13 +41,15 @@ type ExportStats struct {
 	// MissingAmounts counts the actions that have no amount. A tool's calls count only if at least one of them has an
 	// amount.
 	MissingAmounts int
+	// AmountGaps is like MissingAmounts, but any kind counts only if at least one of its actions has an amount.
+	AmountGaps int
 }
 
 // MissingAmountsTrailer is the HTTP trailer that has ExportStats.MissingAmounts.
 const MissingAmountsTrailer = "Pawl-Missing-Amounts"
 
 func (t *csvWriter) countAmount(kind, amount string) {
-	t.hasAmounts[kind] = t.hasAmounts[kind] || amount != "" || kind != "" && !rules.IsToolKind(kind)
+	t.hasAmounts[kind] = t.hasAmounts[kind] || amount != ""
 	if formatAmountCell(amount) == "" {
 		t.withoutAmount[kind]++
 	}
@@ -57,6 +59,9 @@ func (t *csvWriter) stats() ExportStats {
 	w := ExportStats{Rows: t.rows}
 	for kind, n := range t.withoutAmount {
 		if t.hasAmounts[kind] {
+			w.AmountGaps += n
+		}
+		if t.hasAmounts[kind] || kind != "" && !rules.IsToolKind(kind) {
 			w.MissingAmounts += n
 		}
 	}
