@@ -363,3 +363,16 @@ func TestExportNameIgnoresKindsWithoutAmounts(t *testing.T) {
 		}
 	}
 }
+
+func TestListsShareOneFilterBar(t *testing.T) {
+	bob := newSite(t).signIn("bob")
+	bob.get("requests").wantText(200, "Approved by", "Ready to start", "Never ran")
+	bob.get("operations").wantText(200, "!Approved by")
+	for _, list := range []string{"requests", "operations", "grants"} {
+		today := bob.get(list + "?kind=sql.run").findAll(`href="([^"]*/` + list + `\?[^"]*sql.run[^"]*)">Today`)
+		if len(today) != 1 {
+			t.Fatalf("%s has the links %q", list, today)
+		}
+		bob.get(today[0]).wantText(200, "More filters", "Clear all")
+	}
+}

@@ -80,7 +80,7 @@ func TestOverviewCountsOnlyWhatViewerCanRead(t *testing.T) {
 		"gil":    {},
 	} {
 		p := s.signIn(viewer).get("health").wantText(200, "!cut off",
-			fmt.Sprint("Approved, not started", want["approved"]))
+			fmt.Sprint("Ready to start", want["approved"]))
 		got := map[string]int{}
 		for bar := range slices.Chunk(p.findAll(`, (\S*approved|denied|expired)(?: undecided)?: (\d+)</title>`), 2) {
 			got[bar[0]] += must.Value(strconv.Atoi(bar[1]))

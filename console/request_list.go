@@ -16,8 +16,8 @@ func requestTabs() []tab {
 	return []tab{
 		{"", "All"},
 		{rules.RequestWaiting, "Waiting"},
-		{rules.RequestApproved, "Approved, not started"},
-		{access.NeverRan, "Approved, never ran"},
+		{rules.RequestApproved, "Ready to start"},
+		{access.NeverRan, "Never ran"},
 		{"succeeded", "Succeeded"},
 		{"failed", "Failed"},
 		{rules.RequestDenied, "Denied"},
