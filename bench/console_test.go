@@ -17,6 +17,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/console"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -25,7 +27,8 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations.
+// BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations, each with 3,000 requests. With -short, it
+// runs on two small stores and reports nothing.
 func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
 
 // BenchmarkWarning measures how much the search for duplicates adds to a request's page. With -short, it runs on a
@@ -68,6 +71,7 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, newSite f
 type site struct {
 	store    driver.Store
 	desk     *approvals.Desk
+	gates    access.Gates
 	migrate  func()                             // indexes the rows that fill has added
 	fill     func(n int, statements string)     // runs SQL, in which @n is n
 	timePage func(address string) time.Duration // of one page; the parameter "as" names the reader's tenant
@@ -98,6 +102,45 @@ func (s *site) fillWithRequests(n int) {
 		@after`)
 }
 
+// addHistory adds 3,000 requests of three kinds. Of these, 20 are pending, 100 are denied, and 5 fail. The failures
+// don't fill the inbox, so it reads all requests.
+func (s *site) addHistory(b *testing.B) {
+	progress("adding 3,000 requests")
+	as := func(name, permission string) *access.Session {
+		return s.gates.NewSession(access.Credential{
+			Name: name, Caller: driver.Caller{Principal: name, Tenant: "acme"}, Rights: []string{permission},
+		})
+	}
+	ctx, alice, bob := b.Context(), as("alice", access.Execute), as("bob", access.Approve)
+	for n := range 3000 {
+		id := fmt.Sprint("request-", n)
+		intent := api.Intent{
+			Kind:    []string{"payout.send", "deploy.run", "coupon.send"}[n%3],
+			Details: fmt.Appendf(nil, `{"ticket":%d}`, n),
+		}
+		_, err := alice.Ask(ctx, api.Ask{ID: id, Intent: intent})
+		if n%150 == 0 {
+			continue
+		}
+		approve := n%30 != 1
+		if driver.ClassOf(err) == driver.ErrPending {
+			_, err = bob.Answer(ctx, api.Answer{Seen: must.Value(bob.Review(ctx, id, nil)).Seen, Approve: &approve})
+		}
+		must.Succeed(b, err)
+		if !approve {
+			continue
+		}
+		task := must.Value(alice.AdmitTask(ctx, api.TaskRequest{
+			Request: api.Request{Under: api.Under{"grant": id}, Intent: &intent},
+		}))
+		outcome := api.Outcome{Status: api.Succeeded}
+		if n%600 == 3 {
+			outcome = api.Outcome{Status: api.Failed, Reason: "declined"}
+		}
+		must.Value(alice.ReportTask(ctx, task.Operation.ID, api.TaskReport{Token: task.Task.Token, Outcome: outcome}))
+	}
+}
+
 type payout struct{ Amount string }
 
 func (payout) Kind() string { return "payout.send" }
@@ -106,15 +149,18 @@ func newFilledSite(b *testing.B, s driver.Store, engine, dsn string, n int, dial
 	b.Cleanup(func() { _ = s.Close() })
 	gate, err := pawl.New(b.Context(), s, &pawl.Config{Passive: true, Logger: bench.WarningLogger()})
 	must.Succeed(b, err)
-	desk, err := approvals.New(b.Context(), gate, approvals.Rule{Kind: payout{}.Kind()})
+	desk, err := approvals.New(b.Context(), gate, approvals.Rule{Kind: payout{}.Kind()},
+		approvals.Rule{Kind: "deploy.run"}, approvals.Rule{Kind: "coupon.send", Free: true})
+	must.Succeed(b, err)
+	gates, err := access.New(b.Context(), gate, nil, pawl.Config{Passive: true, Logger: bench.WarningLogger()}, nil)
 	must.Succeed(b, err)
 	_, _ = desk.Ask(b.Context(), approvals.Request{
 		ID: "asked", For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{"1.00"},
 	})
-	api, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
+	server, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
 	must.Succeed(b, err)
-	api.Stop() // it would check the store during the measurement
-	pages := &site{store: s, desk: desk}
+	server.Stop() // it would check the store during the measurement
+	pages := &site{store: s, desk: desk, gates: gates.WithDesk(desk)}
 	pages.migrate = func() {
 		if engine == "sqlite" { // PostgreSQL maintains its indexes itself
 			must.Succeed(b, sqlitestore.Migrate(b.Context(), dsn, nil))
@@ -130,7 +176,7 @@ func newFilledSite(b *testing.B, s driver.Store, engine, dsn string, n int, dial
 		}
 	}
 	pages.fillForPages(n) // a new gate would notice that the IDs are random
-	c, err := console.New(api, console.Options{URL: "/", User: func(r *http.Request) (service.Credential, error) {
+	c, err := console.New(server, console.Options{URL: "/", User: func(r *http.Request) (service.Credential, error) {
 		return service.Credential{
 			Caller: pawl.Caller{Principal: "bob", Tenant: "acme"},
 			Rights: []service.Right{service.Approve, service.Operate},
@@ -222,7 +268,15 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 }
 
 func comparePages(b *testing.B, engine string, newSite func(n int) *site) {
-	small, large := newSite(10_000), newSite(1_000_000)
+	operations, passes := 1_000_000, pagePasses
+	if testing.Short() {
+		operations, passes = 10_000, 1
+	}
+	small, large := newSite(10_000), newSite(operations)
+	for _, s := range []*site{small, large} {
+		s.migrate()
+		s.addHistory(b)
+	}
 	lines := []string{
 		"| page, on " + engine + " | 10,000 operations | 1,000,000 operations | ratio |",
 		"|---|---|---|---|",
@@ -230,27 +284,31 @@ func comparePages(b *testing.B, engine string, newSite func(n int) *site) {
 	for _, p := range [][2]string{
 		{"Inbox", "/"},
 		{"Requests", "/requests"},
+		{"A search of requests without a match", "/requests?q=nothing"},
 		{"One request", "/requests/REQUEST"},
 		{"Operations", "/operations"},
 		{"Operations that need reconciliation", "/operations?view=person"},
 		{"A search without a match", "/operations?q=nothing"},
-		{"A filter without a match", "/operations?view=failed"},
+		{"A filter without a match", "/operations?kind=nothing"},
 		{"A tenant without operations", "/operations?as=globex"},
 		{"One operation", "/operations/OPERATION"},
 		{"Unused grants", "/grants"},
 		{"Health", "/health"},
 	} {
 		var few, many []time.Duration
-		for range pagePasses {
+		for range passes {
 			few = append(few, small.timePage(p[1]))
 			many = append(many, large.timePage(p[1]))
 		}
 		median := medianMilliseconds
 		ratio := median(many) / median(few)
 		lines = append(lines, fmt.Sprintf("| %s | %.1f ms | %.1f ms | %.2f |", p[0], median(few), median(many), ratio))
-		if ratio > 2 {
+		if ratio > 2 && !testing.Short() {
 			b.Errorf("%s takes %.2f times as long", p[0], ratio)
 		}
 	}
-	writeSection(b, "console on "+engine, lines...)
+	b.Log("\n" + strings.Join(lines, "\n"))
+	if !testing.Short() {
+		writeSection(b, "console on "+engine, lines...)
+	}
 }
