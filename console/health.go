@@ -43,7 +43,7 @@ func serveHealth(v *pageContext) (err error) {
 		return err
 	}
 	v.Now, v.Section = p.Now, "health"
-	if p.Unfulfilled, err = v.readUnfulfilled(); err != nil {
+	if p.Unfulfilled, err = v.readUnfulfilled(historyScans); err != nil {
 		return err
 	}
 	if err := p.readApprovals(v); err != nil {

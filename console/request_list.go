@@ -162,7 +162,7 @@ func serveRequestList(v *pageContext) error {
 	if err != nil {
 		return err
 	}
-	q.FollowCursor = true
+	q.Scans = historyScans
 	q.LaterDuplicates = true
 	l, err := v.readRequests("requests", q)
 	if err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 
@@ -34,7 +33,7 @@ func (c *helpCommand) Run(k *kong.Kong) error {
 func printHelp(options kong.HelpOptions, parsed *kong.Context) error {
 	if command := parsed.Selected(); command != nil {
 		options.NoAppSummary = true
-		if _, err := fmt.Fprintf(parsed.Stdout, "Usage: pawl %s\n", display.Usage(command)); err != nil {
+		if _, err := parsed.Stdout.Write([]byte("Usage: pawl " + display.Usage(command) + "\n")); err != nil {
 			return err
 		}
 	}

@@ -53,7 +53,6 @@ const (
 
 	// maxScannedRequests bounds the work for one page when few requests match or are visible to the user.
 	maxScannedRequests = 2000
-	maxScansPerPage    = 25 // with Query.FollowCursor; covers 100 days at 500 requests a day
 
 	// maxPageDetailsSize limits the total bytes of details on a page. Clients read at most 64 MiB, and JSON escaping
 	// can turn one byte into six.
@@ -184,7 +183,7 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 }
 
 func (p *pageBuilder) needsAnotherScan(q Query) bool {
-	return q.FollowCursor && p.next != "" && (len(p.list) == 0 || q.Unfulfilled && !p.truncatedAt.IsZero())
+	return p.next != "" && (len(p.list) == 0 || q.Unfulfilled && !p.truncatedAt.IsZero())
 }
 
 // List returns one page of the requests that the user can read: pending requests first, and then the others. The
@@ -199,7 +198,7 @@ func (d *Desk) List(ctx context.Context, user User, f Query) (Page, error) {
 		page.next = nonPendingPrefix
 	}
 	counts, err := d.fill(ctx, query, page)
-	for scans := 1; err == nil && scans < maxScansPerPage && page.needsAnotherScan(f); scans++ {
+	for scans := 1; err == nil && scans < f.Scans && page.needsAnotherScan(f); scans++ {
 		page.truncatedAt = time.Time{}
 		_, err = d.fill(ctx, query, page)
 	}

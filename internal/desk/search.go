@@ -24,8 +24,9 @@ type Query struct {
 	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
 	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
 	Unfulfilled bool
-	// FollowCursor continues for up to maxScansPerPage scans while the page is empty or, with Unfulfilled, isn't full.
-	FollowCursor bool
+	// Scans is how many scans of 2,000 requests may run while the page is empty or, with Unfulfilled, isn't full. The
+	// default is one.
+	Scans int
 	// LaterDuplicates sets Review.SameAction for the actions that failed or never ran.
 	LaterDuplicates bool
 }
