@@ -26,6 +26,8 @@ func (e *Error) Explain(raw []byte) string {
 	switch {
 	case e.Reason == ReasonUTF8 || e.Reason == ReasonNUL && at < 2:
 		cause = "the text must be UTF-8, not Latin-1 or UTF-16"
+	case e.Reason == ReasonTooDeep:
+		cause = fmt.Sprintf("objects and arrays can be nested at most %d levels deep", MaxDepth)
 	case e.Reason == ReasonNumber:
 		cause = "JSON parsers would round this number; write it as a string"
 	case e.Reason != ReasonSyntax && e.Reason != ReasonTrailing || len(rest) == 0: // no hint applies

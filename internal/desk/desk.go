@@ -34,6 +34,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
 )
 
 // A Desk manages the approval requests in one store under a fixed set of approval rules.
@@ -256,8 +257,13 @@ func errInvalid(format string, args ...any) error {
 
 // errNotFound is the error for both a missing request and one that the user can't read, so that it doesn't reveal which
 // IDs exist.
-func errNotFound() error {
-	return driver.Errorf(driver.ErrNotFound,
-		"there is no such request that you can see; "+
-			"check its ID and tenant, and that you have the role that its rule needs")
+func errNotFound() error { return errNotFoundAs("") }
+
+// errNotFoundAs points out a hard-to-see flaw in the ID that the user entered, such as a trailing space.
+func errNotFoundAs(id string) error {
+	advice := "check its ID and tenant, and that you have the role that its rule needs"
+	if flaw := spelling.DescribeNonNormalized(id); flaw != "" {
+		advice = "the ID " + rules.Quoted(id) + " has " + flaw
+	}
+	return driver.Errorf(driver.ErrNotFound, "there is no such request that you can see; %s", advice)
 }
