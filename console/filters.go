@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file reads and writes the query parameters that all lists and their exports share.
@@ -61,15 +62,11 @@ func (v *pageContext) parseTime(name string, days int) (time.Time, error) {
 	if v.Value(name) == "" {
 		return time.Time{}, nil
 	}
-	t, err := time.ParseInLocation(time.DateOnly, v.Value(name), v.Zone)
-	if err != nil {
-		days = 0
-		t, err = time.Parse(time.RFC3339, v.Value(name))
-	}
-	if err != nil || t.Year() < 1970 {
+	t, ok := rules.ParseTime(v.Value(name), v.Zone, days)
+	if !ok {
 		return t, errInvalid("a date must have the form 2026-03-31, and can't be before 1970")
 	}
-	return t.AddDate(0, 0, days), nil
+	return t, nil
 }
 
 // checkTab returns an error unless the URL selects one of tabs.

@@ -210,7 +210,7 @@ func TestStrictBodies(t *testing.T) {
 	}
 	s.want(200, rootToken, "POST /v1/operations", good)
 	for _, query := range []string{
-		"kinds=x", "status=lost", "stalled=soon", "stalled=%2B5s", "limit=0", "limit=x",
+		"kinds=x", "status=lost", "stalled=soon", "stalled=5w", "limit=0", "limit=x",
 		"cursor=x", "%zz", "kind=%00", "kind=%ff", "kind=",
 	} {
 		s.want(400, rootToken, "GET /v1/operations?"+query, "")

@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/json"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -180,9 +179,6 @@ func ApprovalOf(a pawl.Approval, signed bool) (body Approval, err error) {
 	return body, err
 }
 
-// durationPattern is the duration syntax that openapi.yaml specifies. time.ParseDuration alone accepts more.
-var durationPattern = regexp.MustCompile(`^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$`)
-
 // ParseDuration parses a positive duration such as "30s", and returns zero for an empty string. Otherwise, it returns
 // an ErrInvalid that refers to the field or parameter by name.
 func ParseDuration(name, text string) (time.Duration, error) {
@@ -196,8 +192,8 @@ func parseDuration(name, text string, shortest time.Duration) (time.Duration, er
 	if text == "" {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < shortest || !durationPattern.MatchString(text) {
+	d, ok := rules.ParseDuration(text)
+	if !ok || d < shortest {
 		return 0, driver.Errorf(driver.ErrInvalid, "%s is %q; it must be a duration such as 30s", name, text)
 	}
 	return d, nil
@@ -214,16 +210,13 @@ func FormatTime(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// ParsePeriod parses the bounds of a time range. Each is an RFC 3339 time, a date, or empty for no bound. Dates are in
+// ParsePeriod parses the bounds of a time range. Each is text for [rules.ParseTime], or empty for none. Dates are in
 // UTC, and the range includes the whole day. The error is ErrInvalid if a bound is malformed or before 1970, or if the
 // range is empty.
 func ParsePeriod(since, until string) (from, to time.Time, err error) {
-	parse := func(name, text string, dateOffset time.Duration) time.Time {
-		t, parseErr := time.Parse(time.DateOnly, text)
-		if t = t.Add(dateOffset); parseErr != nil {
-			t, parseErr = time.Parse(time.RFC3339, text)
-		}
-		if text != "" && (parseErr != nil || t.Year() < 1970) {
+	parse := func(name, text string, addDays int) time.Time {
+		t, ok := rules.ParseTime(text, time.UTC, addDays)
+		if text != "" && !ok {
 			err = driver.Errorf(driver.ErrInvalid,
 				"%s is %.40q; it must be a date such as 2026-03-31, "+
 					"or a time such as 2026-03-31T18:00:00Z, from 1970 on",
@@ -231,7 +224,7 @@ func ParsePeriod(since, until string) (from, to time.Time, err error) {
 		}
 		return t
 	}
-	from, to = parse("since", since, 0), parse("until", until, 24*time.Hour)
+	from, to = parse("since", since, 0), parse("until", until, 1)
 	if err == nil && until != "" && !from.Before(to) {
 		err = driver.Errorf(driver.ErrInvalid, "since must be before until")
 	}

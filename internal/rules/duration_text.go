@@ -7,7 +7,7 @@ import (
 )
 
 // DurationText returns a duration for a message, without rounding: "90 days" instead of "2160h0m0s", and "1h30m"
-// instead of "1h30m0s". Don't store or parse the result.
+// instead of "1h30m0s". Don't store the result. Users can paste it, so [ParseDuration] must accept it.
 func DurationText(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

@@ -125,6 +125,8 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 
 // fixExpectations replaces the wrong results in a released script. CHANGELOG.md must name each of them.
 func fixExpectations(script string) string {
+	// Flags accept days now, so this check of an unknown unit needs another one.
+	script = strings.ReplaceAll(script, "RetainOperations=31d", "RetainOperations=4w")
 	// The exit code 4 tells a pipeline to retry a command, but this one can never start.
 	return regexp.MustCompile(`(?m)^exits 4 (.* \./no-interpreter)$`).ReplaceAllString(script, "exits 2 $1")
 }

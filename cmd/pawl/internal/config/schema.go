@@ -23,7 +23,8 @@ func schemaOf(t reflect.Type) map[string]any {
 		return map[string]any{"enum": values}
 	}
 	if t == reflect.TypeFor[time.Duration]() {
-		return map[string]any{"type": "string", "pattern": `^([0-9.]+(ns|us|µs|ms|s|m|h|d))+$`}
+		const pattern = `^([0-9.]+(ns|us|µs|ms|s|m|h|d| (ms|s|min|h|days?)( and | |$)))+$`
+		return map[string]any{"type": "string", "pattern": pattern}
 	}
 	switch t.Kind() {
 	case reflect.Struct:

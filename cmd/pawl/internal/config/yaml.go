@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	yaml "go.yaml.in/yaml/v4"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -115,10 +114,11 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 			problems = append(problems, c.checkNode(item, t.Elem(), "an item of "+name)...)
 		}
 	case t == reflect.TypeFor[time.Duration]():
-		n.Value = daysToHours(n.Value) // time.ParseDuration has no unit for days
-		if d, err := time.ParseDuration(n.Value); err != nil || d < 0 {
+		d, ok := rules.ParseDuration(n.Value)
+		if !ok || d < 0 {
 			return mustBe("a duration, such as 10s, with the unit s, m, h, or d, and not negative")
 		}
+		n.SetString(d.String()) // the YAML library accepts only Go's syntax
 	case n.Kind != yaml.ScalarNode || n.Load(reflect.New(t).Interface()) != nil:
 		what := map[reflect.Kind]string{
 			reflect.Bool: "true or false", reflect.String: "text", reflect.Uint: "a whole number",
@@ -131,18 +131,6 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 		return mustBe(what)
 	}
 	return problems
-}
-
-var leadingDays = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)d(.*)$`)
-
-// daysToHours rewrites a leading number of 24-hour days as hours. For example, 1d30m becomes 24h30m.
-func daysToHours(duration string) string {
-	parts := leadingDays.FindStringSubmatch(duration)
-	if parts == nil {
-		return duration
-	}
-	count, _ := strconv.ParseFloat(parts[1], 64) // leadingDays matches only valid numbers
-	return strconv.FormatFloat(24*count, 'f', -1, 64) + "h" + parts[2]
 }
 
 func isZero(n *yaml.Node) bool {
