@@ -46,6 +46,9 @@ func (a actorFlags) exportCSV(
 	if reportErr != nil {
 		display.Warn(fmt.Sprintf("the log may have no entry for this export of %d rows: %v", entry.Rows, reportErr))
 	}
+	if err == nil && entry.Rows == 0 {
+		display.Warn("no rows match" + quoteFilters(entry))
+	}
 	if err == nil {
 		printCoverage(entry, coverage)
 	}
@@ -59,6 +62,25 @@ func (a actorFlags) exportCSV(
 		display.Printf("\n")
 	}
 	return err
+}
+
+// quoteFilters lists an export's filters, each after a space. The quotes show that "acme,zeta" is a single name.
+func quoteFilters(e api.Export) (text string) {
+	add := func(name string, values ...string) {
+		for _, value := range values {
+			if value != "" || name == "tenant" { // the default tenant has an empty name
+				text += fmt.Sprintf(" %s=%q", name, value)
+			}
+		}
+	}
+	add("tenant", e.Tenants...)
+	add("kind", e.Kinds...)
+	add("status", e.Statuses...)
+	add("for", e.For)
+	add("search", e.Search)
+	add("since", e.Since)
+	add("until", e.Until)
+	return text
 }
 
 // printCoverage says on standard error whether an export has all rows of its period [L4].
@@ -75,6 +97,8 @@ func printCoverage(e api.Export, c api.Coverage) {
 	case since.Before(c.CompleteFrom):
 		display.Warn("this export is complete only from " + from +
 			"; earlier rows may have been purged, or lost in a restore")
+	case e.Rows == 0: // "complete" would suggest that a mistyped filter is right
+		display.Eprintf("pawl: nothing in this period has been purged\n")
 	default:
 		display.Eprintf("pawl: nothing in this period has been purged; exports are complete from %s\n", from)
 	}

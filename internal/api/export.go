@@ -37,6 +37,8 @@ type Export struct {
 	From             // who exported, if that isn't the credential's own caller
 
 	MissingAmounts int `json:"-"` // as in ExportStats; an older server would reject it
+
+	Search string `json:"-"` // never sent or logged, because it can quote details
 }
 
 // Coverage says how far back an export is complete. Erased requests are missing regardless.
@@ -69,6 +71,7 @@ func ExportOfOperations(f admin.Filter) Export {
 // ExportOfRequests describes an export by WriteReviewsCSV. An empty tenant selects all tenants.
 func ExportOfRequests(f approvals.Filter, tenant string) Export {
 	e := Export{Of: OfRequests, Since: FormatTime(f.Since), Until: FormatTime(f.Until), Kinds: f.Kinds, For: f.For}
+	e.Search = f.Search
 	e.Narrowed = f.Cursor != "" || f.Search != "" || f.Answerable
 	if f.Waiting || f.Answerable {
 		e.Statuses = []string{rules.RequestWaiting}
