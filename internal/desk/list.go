@@ -135,7 +135,8 @@ func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
 		// Details are JSON, so also try the escaped form of the word. An operation ID must match in full, because its
 		// digits would often contain a ticket number by chance.
 		inJSON := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(word)
-		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != req.ID.String() {
+		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != req.ID.String() &&
+			!rules.ContainsAmount(req.Intent.Details, word) {
 			return false
 		}
 	}

@@ -215,7 +215,7 @@ func (p *People) findAllByName(name string) []*ListedUser {
 // Matches reports whether a search for name finds the caller: by its principal, an alias, or its display name.
 func (p *People) Matches(name string, c driver.Caller) bool {
 	short := strings.TrimSuffix(name, " at "+c.Tenant) // as lists show a user of another tenant
-	return name == c.Principal || short == c.Principal ||
+	return spelling.Alike(name, c.Principal) || spelling.Alike(short, c.Principal) ||
 		len(p.byName) > 0 && slices.Contains(p.findAllByName(short), p.Find(c))
 }
 
