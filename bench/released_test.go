@@ -87,7 +87,7 @@ func BenchmarkReleased(b *testing.B) {
 			postgresRate(server, released, released, "duplicate"), postgresRate(server, current, current, "duplicate")),
 	}
 	newest := pgtest.NewestVersion(b)
-	for major := pgtest.Versions(b)[0]; major < newest; major++ {
+	for major := 15; major < newest; major++ {
 		if pgtest.BinDir(major) != "" {
 			name := fmt.Sprintf("PostgreSQL %d, approval, relative to this version on %d", major, newest)
 			older := postgresRate(startPostgresVersion(b, major), current, current, "approver")

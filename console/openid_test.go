@@ -110,6 +110,7 @@ func TestCompactCookieFollowsTheConfiguration(t *testing.T) {
 			s.issue("unused", refund("12.00"))
 			p := s.withProvider(cookieSecret)
 			p.options.UserInfo = true
+			p.userInfo = func(w http.ResponseWriter) { reply(w, claims{"sub": "bob"}) }
 			p.reloadConsole()
 			bob := p.signIn().client
 			c.change(p)

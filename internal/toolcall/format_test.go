@@ -124,5 +124,6 @@ func TestFormatOfWithdrawal(t *testing.T) {
 	formattest.WantBytes(t, reason[:len(stored)], stored)
 	formattest.WantBytes(t, failedCallOf(approvals.Review{Status: "withdrawn", Reason: stored}), "copy-1/2")
 	formattest.WantBytes(t, failedCallOf(approvals.Review{Status: "denied", Reason: stored}), "")
-	formattest.WantBytes(t, overdueNote(approvals.Review{ID: "copy-1"}), "It is queued behind the overdue call copy-1. ")
+	formattest.WantBytes(t, overdueNote(approvals.Review{ID: "copy-1"}),
+		"It is queued behind the overdue call copy-1. ")
 }
