@@ -46,3 +46,5 @@ console:
 notify:
   format: slack # or mattermost
   url_file: chat.url
+  # The default events, and settled, which reports failed actions.
+  events: [settled, waiting, duplicate_suspected, request_waiting, request_answered, request_expiring, request_expired]

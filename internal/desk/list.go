@@ -184,7 +184,8 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 }
 
 func (p *pageBuilder) needsAnotherScan(q Query) bool {
-	return p.next != "" && (len(p.list) == 0 || q.Unfulfilled && !p.truncatedAt.IsZero())
+	wantsFullPage := q.Unfulfilled || q.Requester != "" || q.Approver != ""
+	return p.next != "" && (len(p.list) == 0 || wantsFullPage && !p.truncatedAt.IsZero())
 }
 
 // List returns one page of the requests that the user can read: pending requests first, and then the others. The

@@ -24,8 +24,8 @@ type Query struct {
 	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
 	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
 	Unfulfilled bool
-	// Scans is how many scans of 2,000 requests may run while the page is empty or, with Unfulfilled, isn't full. The
-	// default is one.
+	// Scans is how many scans of 2,000 requests may run while the page is empty. With Unfulfilled, Requester, or
+	// Approver, they continue until it is full. The default is one.
 	Scans int
 	// LaterDuplicates sets Review.SameAction for the actions that failed or never ran.
 	LaterDuplicates bool
