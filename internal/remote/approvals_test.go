@@ -207,9 +207,9 @@ func TestHeldCallUsesLongPolls(t *testing.T) {
 		want          string
 		requests      int32
 	}{
-		{name: "no answer", want: "not done yet", requests: 5},
-		{name: "denied", denied: true, want: "was denied", requests: 5},
-		{name: "denied on an older server", older: true, denied: true, want: "was denied", requests: 32},
+		{name: "no answer", want: "not done yet", requests: 6},
+		{name: "denied", denied: true, want: "was denied", requests: 6},
+		{name: "denied on an older server", older: true, denied: true, want: "was denied", requests: 33},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
