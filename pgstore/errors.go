@@ -242,7 +242,14 @@ func explainConnectError(err error, to *pgx.ConnConfig) error {
 		return misconfigured("the pooler rejected the login: %s; "+
 			"correct the connection string or the password, or the pooler's users and databases%s",
 			server.Message, hints)
-	case server != nil && !isTransient(server) && server.Code != "XX000": // some poolers use it for their limit
+	case server != nil && server.Code == "XX000": // some poolers use it for their limit, and for an unknown user
+		return &driver.Error{
+			Class: driver.ErrUnavailable,
+			Text: fmt.Sprintf("cannot connect to PostgreSQL: %s (SQLSTATE XX000); try again, "+
+				"and if that fails, check the pooler's connection limit, user, and host%s", server.Message, hints),
+			Cause: err,
+		}
+	case server != nil && !isTransient(server):
 		return misconfigured("PostgreSQL rejected the connection: %s (SQLSTATE %s); "+
 			"correct the connection string, or the role's settings%s", server.Message, server.Code, hints)
 	case isNotPrimary(err):

@@ -18,6 +18,8 @@ import (
 var (
 	// extendedDrivePath matches the start of \\?\C:\, which would otherwise look like a network path.
 	extendedDrivePath = regexp.MustCompile(`^[\\/]{2}[?.][\\/]([A-Za-z]:)`)
+	// driverOptions matches the start of the options in a URL, or in a connection string of .NET.
+	driverOptions = regexp.MustCompile(`\?\w|;[\w ]+=`)
 	// misplacedDrive matches the drive in a path that was written like a URL, as in ///C:/.
 	misplacedDrive = regexp.MustCompile(`[\\/][A-Za-z]:[\\/]`)
 )
@@ -78,7 +80,7 @@ func checkNewName(path string) error {
 	}
 	if hasOptions(path) {
 		return driver.Errorf(driver.ErrMisconfigured,
-			"no store has this name, and what follows its ? would be part of the file's name; "+
+			"no store has this name, and what follows its ? or ; would be part of the file's name; "+
 				"remove those options, because Pawl sets its own")
 	}
 	return nil
@@ -90,7 +92,7 @@ func nameWarnings(path string) []string {
 		return []string{flaw + "; check that no application uses a second store whose name lacks that character"}
 	}
 	if hasOptions(path) {
-		return []string{"what follows the ? is part of the file's name, and sets no option; " +
+		return []string{"what follows the ? or ; is part of the file's name, and sets no option; " +
 			"check that no application uses a second store whose name lacks it"}
 	}
 	return nil
@@ -98,8 +100,7 @@ func nameWarnings(path string) []string {
 
 // hasOptions reports whether the file's name ends like a driver's connection string, as in pawl.db?mode=rwc.
 func hasOptions(path string) bool {
-	_, query, _ := strings.Cut(filepath.Base(path), "?")
-	return strings.Contains(query, "=")
+	return driverOptions.MatchString(filepath.Base(path))
 }
 
 // checkLocation returns an error if SQLite's locking and WAL wouldn't work at path. If the file doesn't exist,

@@ -16,8 +16,10 @@ import (
 func TestOptionsInThePathCreateNoSecondStore(t *testing.T) { // [A1]
 	plain := filepath.Join(t.TempDir(), "pawl.db")
 	withOptions := plain + "?_busy_timeout=5000"
-	if err := Migrate(t.Context(), withOptions, nil); !errors.Is(err, driver.ErrMisconfigured) {
-		t.Errorf("got %v, want ErrMisconfigured", err)
+	for _, path := range []string{withOptions, plain + "?immutable", plain + ";Cache=Shared"} {
+		if err := Migrate(t.Context(), path, nil); !errors.Is(err, driver.ErrMisconfigured) {
+			t.Errorf("%s: got %v, want ErrMisconfigured", path, err)
+		}
 	}
 	if files := must.Value(os.ReadDir(filepath.Dir(plain))); len(files) > 0 {
 		t.Errorf("these files were created: %v", files)

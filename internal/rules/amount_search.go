@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var displayedAmount = regexp.MustCompile(`^\d{1,3}(,\d{3})*(\.\d+)?$`)
+var displayedAmount = regexp.MustCompile(`^(\d+|\d{1,3}(,\d{3})+)(\.\d+)?$`)
 
 // ContainsAmount reports whether details have a number that the console can display as the search term. For 1,200.50,
 // those are 1200.50, 1200.5, and, in minor units, 120050. It ignores signs.

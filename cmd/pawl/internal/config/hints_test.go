@@ -113,6 +113,7 @@ func TestUnknownVariables(t *testing.T) {
 func TestLimitWithAnUnlikelyCurrencyGetsAWarning(t *testing.T) {
 	for limit, want := range map[string]bool{
 		"1 200.50 USD": true, "1 200": true, "20.00 USD per day": true, "20.00 USD": false, "20": false,
+		"20.00 USD/day": true, "20 €": false,
 	} {
 		c, err := Load(write(t, validConfig+"approvals: [{kind: pay, up_to: '"+limit+"'}]"), nil)
 		if err != nil || strings.Contains(strings.Join(c.Warnings(), "\n"), "matches nothing") != want {
@@ -122,6 +123,10 @@ func TestLimitWithAnUnlikelyCurrencyGetsAWarning(t *testing.T) {
 }
 
 func TestErrorNamesAMergeKey(t *testing.T) {
+	_, err := LoadProvider(write(t, "request: {json: {<<: {a: b}}}"), func(...string) {})
+	if err == nil || !strings.Contains(err.Error(), "merge keys") {
+		t.Errorf("in a request's body: got %v", err)
+	}
 	for _, lines := range []string{"kinds: {a: &a {call_timeout: 5s}, b: {<<: *a}}", "kinds: {<<: {a: {}}}"} {
 		_, err := Load(write(t, validConfig+lines), nil)
 		if err == nil || !strings.Contains(err.Error(), "merge keys") {

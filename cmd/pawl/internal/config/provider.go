@@ -180,6 +180,9 @@ func toJSONValue(n *yaml.Node) (_ any, err error) {
 		object := map[string]any{}
 		for i := 0; i < len(n.Content) && err == nil; i += 2 {
 			key := n.Content[i]
+			if key.ShortTag() == "!!merge" { // it would be sent as a field named <<
+				return nil, errors.New(linePrefix(key.Line) + mergeKeyProblem)
+			}
 			if key.Kind != yaml.ScalarNode || object[key.Value] != nil {
 				return nil, errors.New(linePrefix(key.Line) + "each name must be text, and appear once")
 			}

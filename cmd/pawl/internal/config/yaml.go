@@ -138,10 +138,12 @@ func isZero(n *yaml.Node) bool {
 	return n.Load(&number) == nil && number == 0
 }
 
+const mergeKeyProblem = "YAML merge keys (<<) aren't supported; write out each key"
+
 // checkEntry checks one key and value of a mapping that is decoded into t, which is a map or struct type.
 func (c *Config) checkEntry(key, value *yaml.Node, t reflect.Type) []string {
 	if key.ShortTag() == "!!merge" {
-		return []string{linePrefix(key.Line) + "YAML merge keys (<<) aren't supported; write out each key"}
+		return []string{linePrefix(key.Line) + mergeKeyProblem}
 	}
 	if t.Kind() == reflect.Map {
 		c.warnOfStrayCharacter(key, "the name")
