@@ -231,7 +231,7 @@ func TestNewerRequestsDoNotHideOlderOnes(t *testing.T) {
 	if got := bob.get("requests?to="+until).wantText(200, "!only goes back").requestIDs(); len(got) != 1 {
 		t.Errorf("the earlier period has %q", got)
 	}
-	p := bob.get("requests?by=dana").wantText(200, "only goes back", "!Nothing matches")
+	p := bob.get("requests?kind=credit.create").wantText(200, "only goes back", "!Nothing matches")
 	if got := slices.Concat(p.next().requestIDs(), bob.get("requests.csv?by=dana").column("id")); len(got) != 3 {
 		t.Errorf("the next page and the export have %q", got)
 	}

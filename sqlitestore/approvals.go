@@ -101,6 +101,7 @@ func (s *Store) Consider(
 	if err != nil {
 		return k, err
 	}
+	first := k
 	step, decideErr := decide(k)
 	if decideErr != nil || step.Request == nil { // most calls are retries that write nothing, so skip the lock
 		return k, decideErr
@@ -110,6 +111,8 @@ func (s *Store) Consider(
 		if err != nil {
 			return k, err
 		}
+		// A duplicate that is newer than the first read finds this request in its own search [Q13].
+		k.NoDuplicates = first.NoDuplicates && k.Request != nil && k.Request.AskedAt.Equal(first.Request.AskedAt)
 		var step driver.Step
 		if step, decideErr = decide(k); decideErr != nil || step.Request == nil || step.StoreID != t.identity.StoreID {
 			return k, nil

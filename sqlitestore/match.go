@@ -3,6 +3,7 @@ package sqlitestore
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -66,6 +67,28 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 		return t.match(p)
 	}
 	return found, end, nil
+}
+
+// maxProbedRows limits the unindexed rows that rulesOutDuplicates reads, because a full search would read them again.
+const maxProbedRows = 500
+
+// rulesOutDuplicates reports whether it is certain that no other request or operation has req's action [Q13].
+func (t *txn) rulesOutDuplicates(req *driver.Request) (bool, error) {
+	for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations} {
+		found, end, err := t.match(driver.Pattern{
+			Of:       of,
+			Tenants:  []string{req.For.Tenant},
+			Kinds:    []string{req.Intent.Kind},
+			Details:  []string{req.Intent.Details},
+			Limit:    maxProbedRows,
+			UseIndex: true,
+		})
+		isOther := func(m driver.Match) bool { return m.ID != req.ID }
+		if err != nil || !end.IsZero() || slices.ContainsFunc(found, isOther) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // indexedUntil returns the time before which an index has all rows that can match p.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // read runs f in a read-only snapshot on a pooled connection. Pawl never calls a provider based only on such a
@@ -56,6 +57,9 @@ func (s *Store) runInSnapshot(ctx context.Context, f func(*txn) error) error {
 func (s *Store) Find(ctx context.Context, id driver.OperationID) (known driver.Known, err error) {
 	err = s.read(ctx, func(t *txn) (err error) {
 		known, err = s.find(t, id)
+		if err == nil && rules.WantsDuplicateProbe(ctx) && known.Progress().Waiting {
+			known.NoDuplicates, err = t.rulesOutDuplicates(known.Request)
+		}
 		return err
 	})
 	return known, err
