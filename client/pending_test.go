@@ -138,7 +138,7 @@ func TestProviderIDOverHTTP(t *testing.T) { // [G7]
 		task, err := c.AdmitTask(t.Context(),
 			pawl.Request{Under: pawl.Key(fmt.Sprint(i)), Caller: alice, Intent: credit{"A", "1.00"}}, true)
 		noError(t, err)
-		call := strings.NewReplacer("ID", task.Operation.ID, "TOKEN", string(task.Token)).Replace(test.call)
+		call := strings.NewReplacer("ID", task.Operation.ID, "TOKEN", task.Token).Replace(test.call)
 		path, body, _ := strings.Cut(call+test.outcome+"}", " ")
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+path, strings.NewReader(body))
 		noError(t, err)
