@@ -284,7 +284,6 @@ func comparePages(b *testing.B, engine string, newSite func(n int) *site) {
 	for _, p := range [][2]string{
 		{"Inbox", "/"},
 		{"Requests", "/requests"},
-		{"A search of requests without a match", "/requests?q=nothing"},
 		{"One request", "/requests/REQUEST"},
 		{"Operations", "/operations"},
 		{"Operations that need reconciliation", "/operations?view=person"},

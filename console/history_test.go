@@ -320,9 +320,9 @@ func TestActionThatNeverRanNamesLaterDuplicates(t *testing.T) { // [S1]
 func TestHistoryKeepsTheNamesOfRemovedUsers(t *testing.T) {
 	s := newSite(t)
 	s.listPeople(
-		approvals.Person{Name: "erin", OtherNames: []string{"sub-1"}},
+		approvals.Person{Name: "erin", OtherNames: []string{"sub-1", "sub-3"}},
 		approvals.Person{Name: "maria", OtherNames: []string{"sub-2"}})
-	s.ask("erin", "by-name", credit(), "")
+	s.ask("sub-3", "by-name", credit(), "")
 	s.answer("maria", "by-name", true, "")
 	s.ask("sub-1", "by-alias", credit(), "")
 	s.answer("sub-2", "by-alias", true, "")

@@ -162,7 +162,9 @@ func serveRequestList(v *pageContext) error {
 	if err != nil {
 		return err
 	}
-	q.Scans = historyScans
+	if !q.Since.IsZero() || !q.Until.IsZero() || q.Approver != "" || q.NeverRan {
+		q.Scans = historyScans // not for a plain search, in which each typo would read the whole history
+	}
 	q.LaterDuplicates = true
 	l, err := v.readRequests("requests", q)
 	if err != nil {

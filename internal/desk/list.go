@@ -184,7 +184,7 @@ func (p *pageBuilder) add(known driver.Known, cursor string) bool {
 }
 
 func (p *pageBuilder) needsAnotherScan(q Query) bool {
-	wantsFullPage := q.Unfulfilled || q.Requester != "" || q.Approver != ""
+	wantsFullPage := q.Unfulfilled || q.Approver != ""
 	return p.next != "" && (len(p.list) == 0 || wantsFullPage && !p.truncatedAt.IsZero())
 }
 

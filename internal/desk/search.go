@@ -24,7 +24,7 @@ type Query struct {
 	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
 	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
 	Unfulfilled bool
-	// Scans is how many scans of 2,000 requests may run while the page is empty. With Unfulfilled, Requester, or
+	// Scans is how many scans of 2,000 requests may run while the page is empty. With Unfulfilled or
 	// Approver, they continue until it is full. The default is one.
 	Scans int
 	// LaterDuplicates sets Review.SameAction for the actions that failed or never ran.
@@ -46,9 +46,6 @@ func (d *Desk) prepareQuery(ctx context.Context, user User, q Query) (listQuery,
 		principals = append(principals, listed.names()...)
 	}
 	if len(principals) == 1 {
-		if len(d.People().byName) > 0 { // it can be a removed entry, whose aliases only the requests have
-			return query, nil
-		}
 		found, err := d.store.Requests(ctx, driver.RequestFilter{Principals: principals, Limit: 1})
 		if err != nil || len(found.Items) == 0 { // it can be a name from an identity provider, which has no index
 			return query, err
