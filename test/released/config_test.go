@@ -3,7 +3,6 @@ package released
 import (
 	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 
 	yaml "go.yaml.in/yaml/v4"
