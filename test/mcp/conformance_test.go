@@ -63,6 +63,7 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 	for _, scenario := range []string{
 		"input-required-result-tampered-state",
 		"input-required-result-capability-check",
+		"input-required-result-validate-input",
 	} {
 		const revision = "2026-07-28"
 		for _, mode := range []string{"held, url", "held, command"} {

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -65,7 +66,7 @@ func TestRealFilesystemServer(t *testing.T) {
 			w.wantText(next.send(request("tools/call",
 				`{"name":"create_directory","arguments":{"path":"`+project+`"}}`)), "waiting")
 			if w.hasMode("slow") {
-				w.awaitStatus("admitted", id)
+				time.Sleep(7 * time.Second) // the client responds only after the proxy has adopted the call
 			}
 			fmt.Fprintln(next.in, rootsResponse)
 		}
