@@ -179,8 +179,11 @@ func openSender(c config.Config, s driver.Store, d *approvals.Desk, warn func(..
 // readSecrets reads a file with one secret per line. The error is ErrMisconfigured.
 func readSecrets(path string, warn func(...string)) (secret.List, error) {
 	l, err := secret.ReadList(path)
-	if err := cmp.Or(err, l.StrayWord); err != nil {
+	if err != nil {
 		return secret.List{}, driver.Errorf(driver.ErrMisconfigured, "%w", err)
+	}
+	if l.StrayWord != nil {
+		return secret.List{}, driver.Errorf(driver.ErrMisconfigured, "%w", l.StrayWord)
 	}
 	warn(l.Warnings...)
 	return l, nil
