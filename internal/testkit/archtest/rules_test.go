@@ -39,6 +39,7 @@ func rules() []rule {
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
 		{"named tests", "name the code and the test that now hold this row, and read them to be sure", checkRequirements},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
+		{"versions", "move the remark to the changelog or an upgrade page", checkVersionRemarks},
 	}
 }
 
@@ -118,6 +119,10 @@ func TestRulesFindViolations(t *testing.T) {
 		{"named tests", requirementsPage, "| a | `driver TestGone` |", "driver has no TestGone"},
 		{"named tests", requirementsPage, "| a | [`gone`](../driver/a.go) |", "driver/a.go has no gone"},
 		{"named tests", requirementsPage, "| a | b |", "names no test or no code"},
+		{"versions", "docs/reference/a.md", "It needs server version 0.4.", "a.md:1"},
+		{"versions", "docs/guides/a.md", "Rules lock out older versions.", "a.md:1"},
+		{"versions", "docs/reference/a.md", "From version 1.26 on, PgBouncer does that.", ""},
+		{"versions", "docs/operating/upgrade.md", "Version 0.4 does that.", ""},
 		{"unpublished", "a.md", "git clone https://github.com/pawl-go/pawl", "a.md:1"},
 		{"unpublished", "a.md", "go run github.com/pawl-go/pawl/cmd/pawl@latest", "a.md:1"},
 		{"unpublished", "a.md", "git config url.$URL.insteadOf https://github.com/pawl-go/pawl", ""},

@@ -23,8 +23,8 @@ type Rule struct {
 	AnswerWithin time.Duration `yaml:"answer_within,omitempty" help:"How long approvers have to respond. The default is 24h."`
 	StartWithin  time.Duration `yaml:"start_within,omitempty" help:"How long an approved action has to start. The default is 15m."`
 	MaxWaiting   uint          `yaml:"max_waiting,omitempty" help:"The maximum number of pending requests per requester under this rule. The default is 100."`
-	PerDay       uint          `yaml:"per_day,omitempty" help:"The kind's auto-approval quota for any 24 hours, at most 10000. Further requests use the next rule that requires approvers. Setting it locks out versions before 0.3. By default, there is no quota."`
-	OnlyAsker    bool          `yaml:"only_asker,omitempty" help:"Allow only the requester to confirm the action. Setting it locks out versions before 0.3. The default is false."`
+	PerDay       uint          `yaml:"per_day,omitempty" help:"The kind's auto-approval quota for any 24 hours, at most 10000. Further requests use the next rule that requires approvers. By default, there is no quota."`
+	OnlyAsker    bool          `yaml:"only_asker,omitempty" help:"Allow only the requester to confirm the action. The default is false."`
 }
 
 // Policy returns the settings that every gate for this configuration must enforce. The error is ErrMisconfigured.

@@ -60,7 +60,7 @@ type Config struct {
 	IdentityProviders map[string]IdentityProvider `yaml:"identity_providers,omitempty" reload:"yes" help:"Identity providers whose tokens Pawl accepts, keyed by token issuer."`
 	Kinds             map[string]Kind             `yaml:"kinds,omitempty" help:"Settings for each kind of action."`
 
-	Approvals []Rule `yaml:"approvals,omitempty" help:"Approval rules. Once a kind has a rule, it runs only through approval requests. The first rule locks out version 0.1."`
+	Approvals []Rule `yaml:"approvals,omitempty" help:"Approval rules. Once a kind has a rule, it runs only through approval requests."`
 
 	People map[string]Person   `yaml:"people,omitempty" reload:"yes" help:"Requesters and approvers, by name. This list affects only approval decisions and display, and grants no permissions."`
 	Roles  map[string][]string `yaml:"roles,omitempty" reload:"yes" help:"Maps each role in the approval rules to the groups that have it."`
