@@ -85,7 +85,8 @@ func (m machine) testTypeScriptPage(t *testing.T) {
 	r.follow(readPage(r.terminal, "quickstarts/typescript.md"))
 	r.checkFirstProgram()
 	// tsx doesn't check types.
-	r.run(filepath.Join(m.sdk, "npm/node_modules/.bin/tsc") +
+	modules := filepath.Join(m.sdk, "npm/node_modules")
+	r.run(modules + "/.bin/tsc --typeRoots " + modules + "/@types" +
 		" --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
 }
 

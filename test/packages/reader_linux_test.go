@@ -33,8 +33,8 @@ var (
 	// step finds a block of code, or an instruction in the text.
 	step = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```|Save [\\w ]+ as `(\\S+)`|click \\*([^*]+)\\*|Ctrl\\+C")
 
-	service     = regexp.MustCompile(`pawl serve|-m uvicorn|runserver|pawl\.work\(\)|tsx server`)
-	servicePort = regexp.MustCompile(`\b(8000|3000)\b`)
+	service     = regexp.MustCompile(`pawl serve|runserver|pawl\.work\(\)`)
+	servicePort = regexp.MustCompile(`\b8000\b`)
 	requestLink = regexp.MustCompile(`http://[\d.:]+/console/requests/[\w-]+`)
 )
 
