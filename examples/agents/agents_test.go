@@ -1,4 +1,10 @@
-// Package agents tests the examples for agent frameworks against pawl serve.
+// Package agents tests the examples for agent frameworks against pawl serve. It checks the following:
+//
+//   - Two processes resume one saved conversation at the same moment, and billing receives one credit. For the Vercel
+//     AI SDK and the hook, the test also shows that an approval stored as a plain flag leads to two credits.
+//   - Alice can't approve her own order, even if the model names another user. Bob's approval counts.
+//   - In each framework, the model reuses a call's ID and arguments, both in the same run and in the next turn with a
+//     trimmed history. Each call becomes a separate request. Replaying the saved state adds no credit.
 package agents
 
 import (

@@ -100,6 +100,9 @@ type history struct {
 	processes []*process
 }
 
+// In each history, calls are requested, approved in any order or automatically, revoked, canceled, and time out, and
+// processes exit or are killed. The agent ignores warnings, resends whole turns, and corrects arguments. Afterward, a
+// new approved call must run, at the latest after the command that its reply names.
 func TestHistoriesFollowTheStartRules(t *testing.T) { // [T1, T2, T3, T4, T5, T6, Q9]
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

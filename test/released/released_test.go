@@ -1,5 +1,13 @@
 // Package released tests backward compatibility: whatever works with an older version must work with the working tree.
-// The tests treat both versions as black boxes.
+// The tests treat both versions as black boxes. They fail if:
+//
+//   - apidiff or oasdiff finds a breaking change.
+//   - A command, flag, exit code, JSON field, configuration key, or default is missing or has changed.
+//   - A release's test script or provider file behaves differently, also with a command and a server of two versions.
+//   - One version can't read or finish what the other has stored.
+//   - An action is duplicated, lost, or rejected while two versions share a store.
+//   - An older version stops working before a rule locks it out, or keeps working afterward.
+//   - A documentation URL that a release emits no longer leads to its page and anchor.
 package released
 
 import (
