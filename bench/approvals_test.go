@@ -39,19 +39,39 @@ func BenchmarkApprovals(b *testing.B) {
 		writeSection(b, "rules", lines...)
 	})
 	b.Run("requests", func(b *testing.B) {
-		lines := []string{"| speed of the first page with 100,000 requests, against 1,000 | 1 caller |", "|---|---|"}
+		lines := []string{"| time for the first page | 1,000 requests | 100,000 requests |", "|---|--:|--:|"}
 		for _, engine := range []string{"PostgreSQL", "SQLite"} {
 			for _, mix := range []requestMix{
 				{name: "none pending"},
 				{name: "all pending", stage: 1},
 				{name: "all pending and identical", stage: 1, identical: true},
 			} {
-				lines = append(lines, ratios(b, engine+", "+mix.name, 10,
-					firstPage(b, server, engine, 1000, mix), firstPage(b, server, engine, 100_000, mix), 1))
+				lines = append(lines, latencyRow(b, engine+", "+mix.name,
+					firstPage(b, server, engine, 1000, mix), firstPage(b, server, engine, 100_000, mix)))
 			}
 		}
 		writeSection(b, "requests", lines...)
 	})
+}
+
+// latencyRow returns a table's row with each subject's median latency. It times single calls, because a call that
+// outlasts a time slice would have a rate of zero.
+func latencyRow(b *testing.B, title string, subjects ...*bench.Workload) string {
+	const passes = 11
+	times := make([][]time.Duration, len(subjects))
+	for pass := range passes {
+		for i, subject := range subjects {
+			start := time.Now()
+			must.Succeed(b, subject.Do(b.Context(), pass))
+			times[i] = append(times[i], time.Since(start))
+		}
+	}
+	row := "| " + title + " |"
+	for _, took := range times {
+		row += fmt.Sprintf(" %.1f ms |", medianMilliseconds(took))
+	}
+	progress("%s", row)
+	return row
 }
 
 // ratios returns a table's row with the speed of a subject against a base, for each number of callers.

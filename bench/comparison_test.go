@@ -132,6 +132,10 @@ type group struct {
 	results  [][]bench.Result // for each number of callers
 	note     func() string    // printed below the table; optional
 
+	// ratiosOnly omits rates and latencies. Set it if another table already has the baseline's, because two runs on one
+	// machine give different rates for the same work.
+	ratiosOnly bool
+
 	perCaller time.Duration // lengthens each time slice, if an operation of many callers could outlast one
 }
 

@@ -31,7 +31,7 @@ import (
 // runs on two small stores and reports nothing.
 func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
 
-// BenchmarkWarning measures how much the search for duplicates adds to a request's page. With -short, it runs on a
+// BenchmarkWarning measures how a request's page slows down with the number of requests. With -short, it runs on a
 // small store and reports nothing.
 func BenchmarkWarning(b *testing.B) { onEngines(b, measureWarning) }
 
@@ -205,32 +205,14 @@ func medianMilliseconds(all []time.Duration) float64 {
 	return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
 }
 
-// scanInProcess reads the rows that the console of version 0.2 read for a request's page, in the same steps. The result
-// is a lower bound, because that page also did other work.
-func (s *site) scanInProcess(b *testing.B) time.Duration {
-	begun := time.Now()
-	for _, of := range []driver.Rows{driver.AllOperations, driver.AllGrants} {
-		scan := driver.Scan{Of: of, Limit: 100}
-		for left := 10_000; left > 0; {
-			rows, err := s.store.(driver.Scanner).Scan(b.Context(), scan)
-			must.Succeed(b, err)
-			left -= len(rows)
-			scan.Cursor = rows[len(rows)-1].Cursor()
-			scan.Limit = min(left, 2000)
-		}
-	}
-	return time.Since(begun)
-}
-
 func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 	operations, requests := 1_000_000, 100_000
 	if testing.Short() {
 		operations, requests = 20_000, 20_000
 	}
 	s := newSite(operations)
-	var scan, page, first, again []time.Duration
+	var page, first, again []time.Duration
 	for range pagePasses {
-		scan = append(scan, s.scanInProcess(b))
 		page = append(page, s.timePage("/requests/REQUEST"))
 	}
 	s.fillWithRequests(requests)
@@ -244,24 +226,18 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 		first = append(first, s.timePage(address))
 		again = append(again, s.timePage(address))
 	}
-	lines := []string{"| on " + engine + " | time | the scan takes |", "|---|---|---|"}
+	lines := []string{"| on " + engine + " | time, relative to a store with one request |", "|---|---|"}
 	for _, row := range []struct {
 		name  string
 		times []time.Duration
 	}{
-		{"A scan in the process", scan},
-		{"One request", page},
 		{"One request among 100,000, for the first time", first},
 		{"The same request again", again},
 	} {
-		ms := medianMilliseconds(row.times)
-		lines = append(lines,
-			fmt.Sprintf("| %s | %.1f ms | %.1f times as long |", row.name, ms, medianMilliseconds(scan)/ms))
+		ratio := medianMilliseconds(row.times) / medianMilliseconds(page)
+		lines = append(lines, fmt.Sprintf("| %s | %.2f |", row.name, ratio))
 	}
 	b.Log("\n" + strings.Join(lines, "\n"))
-	if ratio := medianMilliseconds(scan) / medianMilliseconds(page); ratio < 3 {
-		b.Errorf("a request's page is only %.1f times as fast as the scan", ratio)
-	}
 	if !testing.Short() {
 		writeSection(b, "warning on "+engine, lines...)
 	}

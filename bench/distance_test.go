@@ -95,7 +95,7 @@ func latencyGroup(tb testing.TB, server *pgtest.Server) *group {
 		"Two statements by hand", "The same, batched by hand", "Pawl, with a key", "River, only the insert", "DBOS Transact",
 		"Fiber's middleware, a lock in PostgreSQL",
 	}
-	g := &group{title: "PostgreSQL, 2 ms away"}
+	g := &group{title: "PostgreSQL, 2 ms away", ratiosOnly: true}
 	for _, system := range systems() {
 		if slices.Contains(peers, system.name) {
 			g.subjects = append(g.subjects,

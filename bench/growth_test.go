@@ -26,7 +26,7 @@ func BenchmarkGrowth(b *testing.B) {
 }
 
 func compare(b *testing.B, passes int, subjects ...*bench.Workload) []string {
-	g := &group{title: b.Name(), subjects: subjects}
+	g := &group{title: b.Name(), ratiosOnly: true, subjects: subjects}
 	g.measure(b, passes, 100*time.Millisecond)
 	return g.table()
 }
@@ -59,12 +59,13 @@ func fill(b *testing.B, dsn string, n int) {
 		FROM (SELECT * FROM pawl.operations), generate_series(1, %d) AS n`, others, others, n), "VACUUM ANALYZE pawl.operations", "CHECKPOINT")
 }
 
-// oneGrant makes all callers execute the same operation.
+// oneGrant makes all callers execute the same operation. The baseline retries many different operations.
 func oneGrant(b *testing.B, server *pgtest.Server) []string {
 	p := postgresGate(b, server.Database(b), pgstore.Options{})
 	granted := p.GrantWorkload()
 	must.Succeed(b, granted.Prepare(b.Context(), 0, 1))
-	lines := compare(b, 10, &bench.Workload{Name: "One grant", Do: func(ctx context.Context, _ int) error {
+	baseline := retrySubject(postgresGate(b, server.Database(b), pgstore.Options{}).KeyWorkload(), "1,000 operations")
+	lines := compare(b, 10, baseline, &bench.Workload{Name: "One grant", Do: func(ctx context.Context, _ int) error {
 		return granted.Do(ctx, 0)
 	}})
 	return append(lines, "", fmt.Sprintf("Calls of the provider: %d.", p.Calls()))
@@ -92,18 +93,32 @@ func purge(b *testing.B, server *pgtest.Server) []string {
 		AdmissionLeeway: timings.None, IssueSkew: timings.None, PurgeMargin: 2 * time.Second,
 		MaxGrantLifetime: time.Second, RetainOperations: 3 * time.Second,
 	}
-	lines := []string{"| | minute | operations/s | p99 | rows at its end |", "|---|---|---|---|---|"}
-	for name, o := range map[string]pgstore.Options{"Without purge": {}, "With purge": {Timings: short}} {
-		dsn := server.Database(b)
-		subjects, db := []*bench.Workload{keyedSubject(b, dsn, name, o)}, connect(b, dsn)
-		for minute := range 4 {
-			progress("%s, minute %d", name, minute+1)
-			r, rows := make([]bench.Result, 1), 0
-			must.Succeed(b, bench.RunPass(b.Context(), subjects, r, 64, 30*time.Second))
-			must.Succeed(b, db.QueryRow(b.Context(), "SELECT count(*) FROM pawl.operations").Scan(&rows))
-			lines = append(lines, fmt.Sprintf("| %s | %d | %.0f | %.1f ms | %d |",
-				name, minute+1, r[0].Rates[0], milliseconds(r[0], 0.99), rows))
-		}
+	without, rowsWithout := measureMinutes(b, server, "Without purge", pgstore.Options{})
+	with, rowsWith := measureMinutes(b, server, "With purge", pgstore.Options{Timings: short})
+	lines := []string{
+		"| minute | throughput with purge, relative to without | rows with purge | rows without purge |",
+		"|---|---|---|---|",
+	}
+	for i := range with {
+		lines = append(lines,
+			fmt.Sprintf("| %d | %.2f | %d | %d |", i+1, with[i]/without[i], rowsWith[i], rowsWithout[i]))
 	}
 	return lines
+}
+
+// measureMinutes returns a new store's rate in each of four minutes, and its number of rows after each.
+func measureMinutes(b *testing.B, server *pgtest.Server, name string, o pgstore.Options) (rates []float64, rows []int) {
+	dsn := server.Database(b)
+	subjects := []*bench.Workload{keyedSubject(b, dsn, name, o)}
+	db := connect(b, dsn)
+	for minute := range 4 {
+		progress("%s, minute %d", name, minute+1)
+		results := make([]bench.Result, 1)
+		must.Succeed(b, bench.RunPass(b.Context(), subjects, results, 64, 30*time.Second))
+		var count int
+		must.Succeed(b, db.QueryRow(b.Context(), "SELECT count(*) FROM pawl.operations").Scan(&count))
+		rates = append(rates, results[0].Rates[0])
+		rows = append(rows, count)
+	}
+	return rates, rows
 }

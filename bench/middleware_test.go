@@ -44,7 +44,7 @@ func pawlMiddleware(tb testing.TB, dsn string) *bench.Workload {
 func BenchmarkMiddleware(b *testing.B) {
 	server := startPostgres(b)
 	dsn := database(b, server)
-	g := &group{title: "HTTP middleware", subjects: []*bench.Workload{
+	g := &group{title: "HTTP middleware", ratiosOnly: true, subjects: []*bench.Workload{
 		withName("Fiber's middleware, a lock in PostgreSQL", fiberMiddleware(b, dsn, &advisoryLocks{db: connect(b, dsn)})),
 		withName("Pawl's middleware", pawlMiddleware(b, database(b, server))),
 	}}

@@ -175,8 +175,8 @@ func (o overloadResult) row(name string, s schedule) string {
 	if o.recovered >= s.recovery {
 		recovered = fmt.Sprintf("**more than %.0f s**", s.recovery.Seconds())
 	}
-	return fmt.Sprintf("| %s | %.0f/s | %s | %.0f/s, **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
-		name, o.capacity, offered, o.finished, o.finished/o.capacity,
+	return fmt.Sprintf("| %s | %s | **%.2f** | **%.2f** of %.0f MB | %s | %.0f %% | %.1f %% | %d |",
+		name, offered, o.finished/o.capacity,
 		o.peakMemory/o.normalMemory, o.normalMemory/1e6, recovered, 100*o.refused, 100*o.failed, o.uncalled)
 }
 
@@ -186,6 +186,9 @@ const targetVariable = "PAWL_OVERLOAD_TARGET"
 
 // BenchmarkOverload offers each store more than it can carry. A part can run alone, such as Overload/MongoDB, and
 // then only prints its rows.
+//
+// Under overload, a store should finish at least 0.8 of its capacity with less than twice the memory, recover within 15
+// seconds, and leave no operation uncalled.
 func BenchmarkOverload(b *testing.B) {
 	s := schedule{run: 30 * time.Second, latency: 2 * time.Second, recovery: 20 * time.Second}
 	for _, t := range targets() {
@@ -195,8 +198,8 @@ func BenchmarkOverload(b *testing.B) {
 		}
 	}
 	head := []string{
-		"| | capacity | offered | finished | memory | recovery time | rejected | other errors | uncalled |",
-		"|---|--:|--:|--:|--:|--:|--:|--:|--:|",
+		"| | offered | finished | memory | recovery time | rejected | other errors | uncalled |",
+		"|---|--:|--:|--:|--:|--:|--:|--:|",
 	}
 	progress("%s", head[0])
 	var rows []string

@@ -51,7 +51,7 @@ func measureStalledRecovery(tb testing.TB, server *pgtest.Server, count int) []s
 	measureBaseline()
 	rate, usual := float64(count)/took, bench.Quantile(results[0].Rates, 0.5)
 	return []string{
-		fmt.Sprintf("Recovery finished %d stalled operations in %.0f seconds: %.0f/s.", count, took, rate),
-		fmt.Sprintf("That is **%.2f** times as fast as whole operations with 64 callers (%.0f/s).", rate/usual, usual),
+		fmt.Sprintf("Recovery finished %d stalled operations in %.0f seconds.", count, took),
+		fmt.Sprintf("That is **%.2f** times as fast as whole operations with 64 callers.", rate/usual),
 	}
 }

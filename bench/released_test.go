@@ -19,85 +19,105 @@ import (
 // A rateFunc measures the actions per second of some callers once.
 type rateFunc func(callers int) float64
 
-// BenchmarkReleased compares this version's throughput with that of the last release. Each runs in its own process, on
-// its own database.
+// BenchmarkReleased looks for regressions: it prints this version's throughput relative to that of the last release.
+// Each runs in its own process, on its own database.
 func BenchmarkReleased(b *testing.B) {
 	server := startPostgres(b)
-	source, err := filepath.Abs("testdata/rates/main.go")
-	must.Succeed(b, err)
-	released := releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fifth), source, "released")
-	current := releasedtest.BuildWith(b, releasedtest.PinnedToolchain, releasedtest.Root(b), source, "current")
-	// steadyRate keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
-	steadyRate := func(program, url, workload string, actions int) rateFunc {
-		p := startRates(b, program, url, workload)
-		b.Cleanup(p.stop)
-		p.run(64, actions) // opens the connections
-		return func(callers int) float64 { return p.run(callers, actions*min(callers, 8)) }
+	released, current := buildRates(b)
+	progress("| relative to the last release | 1 caller | 64 callers |")
+	for _, earlier := range []int{100, 10_000} {
+		url := fillStore(b, current, newSQLiteURL(b), earlier)
+		compareRow(fmt.Sprintf("SQLite, approval after %d actions", earlier),
+			sqliteApprovalRate(b, released, url), sqliteApprovalRate(b, current, url))
 	}
-	newFile := func() string { return "sqlite:" + filepath.Join(b.TempDir(), "pawl.db") }
-	withHistory := map[int]string{}
-	for _, actions := range []int{100, 1000, 10_000, 100_000} {
-		withHistory[actions] = newFile()
-		p := startRates(b, current, withHistory[actions], "auto")
-		p.run(64, actions)
-		p.stop()
+	compareRow("SQLite, key",
+		steadyRate(b, released, newSQLiteURL(b), "key", 400), steadyRate(b, current, newSQLiteURL(b), "key", 400))
+	for _, workload := range []string{"key", "key-and-rule"} {
+		compareRow("PostgreSQL, "+workload,
+			steadyRate(b, released, database(b, server), workload, 400),
+			steadyRate(b, current, database(b, server), workload, 400))
 	}
-	// approvalRate starts each slice with the same history. A large store isn't copied, because it barely grows.
-	approvalRate := func(program string, earlier int) rateFunc {
-		return func(callers int) float64 {
-			url := withHistory[earlier]
-			if earlier < 100_000 {
-				url = copyStore(b, url, newFile())
-			}
-			p := startRates(b, program, url, "approver")
-			defer p.stop()
-			p.run(4, 8) // prepares the statements
-			return p.run(callers, 128)
-		}
-	}
-	// postgresRate runs on a store in which creator has run 10,000 actions. Only this version creates all indexes.
-	postgresRate := func(server *pgtest.Server, creator, program, workload string) rateFunc {
-		url := database(b, server)
-		p := startRates(b, creator, url, "auto")
-		p.run(64, 10_000)
-		p.stop()
-		return steadyRate(program, url, workload, 64)
-	}
-	before := postgresRate(server, released, released, "approver")
-	after := postgresRate(server, current, current, "approver")
+	before := postgresRate(b, server, released, released, "approver")
+	compareRow("PostgreSQL, approval", before, postgresRate(b, server, current, current, "approver"))
+	compareRow("PostgreSQL, approval before pawl migrate",
+		before, postgresRate(b, server, released, current, "approver"))
+	compareRow("PostgreSQL, approval with a duplicate request",
+		postgresRate(b, server, released, released, "duplicate"),
+		postgresRate(b, server, current, current, "duplicate"))
+}
+
+// BenchmarkConditions measures how a store's size, indexes, and version, and a duplicate request, affect approvals.
+func BenchmarkConditions(b *testing.B) {
+	server := startPostgres(b)
+	released, current := buildRates(b)
+	usual := postgresRate(b, server, current, current, "approver")
 	lines := []string{
 		"| relative throughput | 1 caller | 64 callers |",
 		"|---|---|---|",
-		compareRow("SQLite, approval after 100 actions", approvalRate(released, 100), approvalRate(current, 100)),
-		compareRow("SQLite, approval after 10,000 actions", approvalRate(released, 10_000), approvalRate(current, 10_000)),
-		compareRow("SQLite, approval after 100,000 actions, relative to this version after 1,000",
-			approvalRate(current, 1000), approvalRate(current, 100_000)),
-		compareRow("SQLite, `Execute` with a key",
-			steadyRate(released, newFile(), "key", 400), steadyRate(current, newFile(), "key", 400)),
-		compareRow("PostgreSQL, `Execute` with a key",
-			steadyRate(released, database(b, server), "key", 400),
-			steadyRate(current, database(b, server), "key", 400)),
-		compareRow("PostgreSQL, `Execute` with a key, if another kind has a rule",
-			steadyRate(released, database(b, server), "key-and-rule", 400),
-			steadyRate(current, database(b, server), "key-and-rule", 400)),
-		compareRow("PostgreSQL, approval", before, after),
-		compareRow("PostgreSQL, approval before `pawl migrate`",
-			before, postgresRate(server, released, current, "approver")),
-		compareRow("PostgreSQL, approval with a duplicate request",
-			postgresRate(server, released, released, "duplicate"), postgresRate(server, current, current, "duplicate")),
+		compareRow("SQLite, after 100,000 actions instead of 1,000",
+			sqliteApprovalRate(b, current, fillStore(b, current, newSQLiteURL(b), 1000)),
+			sqliteApprovalRate(b, current, fillStore(b, current, newSQLiteURL(b), 100_000))),
+		compareRow("PostgreSQL, before `pawl migrate` has built all indexes",
+			usual, postgresRate(b, server, released, current, "approver")),
+		compareRow("PostgreSQL, with a duplicate of each request",
+			usual, postgresRate(b, server, current, current, "duplicate")),
 	}
 	newest := pgtest.NewestVersion(b)
 	for major := 15; major < newest; major++ {
 		if pgtest.BinDir(major) != "" {
-			name := fmt.Sprintf("PostgreSQL %d, approval, relative to this version on %d", major, newest)
-			older := postgresRate(startPostgresVersion(b, major), current, current, "approver")
-			lines = append(lines, compareRow(name, after, older))
+			older := postgresRate(b, startPostgresVersion(b, major), current, current, "approver")
+			lines = append(lines, compareRow(fmt.Sprintf("PostgreSQL %d instead of %d", major, newest), usual, older))
 		}
 	}
-	publish(b, "released", lines)
+	publish(b, "conditions", lines)
 }
 
-// compareRow returns a table row that compares subject with base.
+// buildRates builds testdata/rates with the last release and with this version, and returns both programs.
+func buildRates(b *testing.B) (released, current string) {
+	source, err := filepath.Abs("testdata/rates/main.go")
+	must.Succeed(b, err)
+	released = releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fifth), source, "released")
+	current = releasedtest.BuildWith(b, releasedtest.PinnedToolchain, releasedtest.Root(b), source, "current")
+	return released, current
+}
+
+func newSQLiteURL(b *testing.B) string { return "sqlite:" + filepath.Join(b.TempDir(), "pawl.db") }
+
+// fillStore creates a store, runs auto-approved actions in it, and returns url.
+func fillStore(b *testing.B, program, url string, actions int) string {
+	p := startRates(b, program, url, "auto")
+	defer p.stop()
+	p.run(64, actions)
+	return url
+}
+
+// steadyRate keeps one process and one store for all slices. A slice of 64 callers has eight times the actions.
+func steadyRate(b *testing.B, program, url, workload string, actions int) rateFunc {
+	p := startRates(b, program, url, workload)
+	b.Cleanup(p.stop)
+	p.run(64, actions) // opens the connections
+	return func(callers int) float64 { return p.run(callers, actions*min(callers, 8)) }
+}
+
+// sqliteApprovalRate runs each slice on a new copy of a store, so that all slices start with the same history.
+func sqliteApprovalRate(b *testing.B, program, url string) rateFunc {
+	return func(callers int) float64 {
+		copied := copyStore(b, url, newSQLiteURL(b))
+		p := startRates(b, program, copied, "approver")
+		p.run(4, 8) // prepares the statements
+		rate := p.run(callers, 128)
+		p.stop()
+		must.Succeed(b, os.Remove(strings.TrimPrefix(copied, "sqlite:")))
+		return rate
+	}
+}
+
+// postgresRate runs on a store in which creator has run 10,000 actions. Only this version creates all indexes.
+func postgresRate(b *testing.B, server *pgtest.Server, creator, program, workload string) rateFunc {
+	return steadyRate(b, program, fillStore(b, creator, database(b, server), 10_000), workload, 64)
+}
+
+// compareRow prints and returns a table row that compares subject with base.
 func compareRow(name string, base, subject rateFunc) string {
 	const pairs = 11
 	line := "| " + name + " |"

@@ -75,6 +75,9 @@ func machine(tb testing.TB, s *pgtest.Server) string {
 
 // table has a row for each subject, and a column for each number of callers.
 func (g *group) table() []string {
+	if g.ratiosOnly {
+		return g.ratioTable()
+	}
 	lines := []string{
 		"| | 1 caller | 16 callers | 64 callers | 256 callers | allocations |",
 		"|---|---|---|---|---|---|",
@@ -87,6 +90,21 @@ func (g *group) table() []string {
 				formatRatio(results, i), bench.Quantile(r.Rates, 0.5), milliseconds(r, 0.5), milliseconds(r, 0.99))
 		}
 		lines = append(lines, fmt.Sprintf("%s %.0f |", line, bench.Quantile(g.results[0][i].Allocs, 0.5)))
+	}
+	return lines
+}
+
+func (g *group) ratioTable() []string {
+	lines := []string{
+		"| relative throughput | 1 caller | 16 callers | 64 callers | 256 callers |",
+		"|---|---|---|---|---|",
+	}
+	for i, s := range g.subjects {
+		line := "| " + s.Name + " |"
+		for _, results := range g.results {
+			line += " " + formatRatio(results, i) + " |"
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

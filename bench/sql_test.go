@@ -29,7 +29,7 @@ func inSQLTransaction(tb testing.TB, dsn string) *bench.Workload {
 }
 
 func transactionTypes(tb testing.TB, server *pgtest.Server) *group {
-	return &group{title: "ExecuteTx with pgx and with database/sql", subjects: []*bench.Workload{
+	return &group{title: "ExecuteTx with pgx and with database/sql", ratiosOnly: true, subjects: []*bench.Workload{
 		withName("`pgx.Tx`", inTransaction(tb, database(tb, server))),
 		withName("`*sql.Tx`", inSQLTransaction(tb, database(tb, server))),
 	}}

@@ -21,10 +21,10 @@ var (
 )
 
 // TestPageOfPerformance copies the summary's figures from the tables that one run of "make bench" wrote. Each row of
-// the summary names its source in a comment: <!-- HEADING / ROW -->.
+// the summary names its source in a comment: <!-- HEADING / ROW -->. The README repeats the first two rows.
 func TestPageOfPerformance(t *testing.T) {
-	lines := pagetest.Header("", "median latency, 1 caller",
-		"operations per second, 16 callers", "operations per second, 256 callers")
+	lines := pagetest.Header("Workload", "Median latency, one caller",
+		"Per second, 64 callers", "Per second, 256 callers")
 	for _, line := range pagetest.Part(t, summaryPage, "figures")[2:] {
 		match := source.FindStringSubmatch(line)
 		if match == nil {
@@ -32,10 +32,11 @@ func TestPageOfPerformance(t *testing.T) {
 		}
 		cells := readMeasurements(t, match[2], match[3])
 		lines = append(lines,
-			pagetest.Row(match[1], roundFigure(t, cells[0][2])+" ms", roundFigure(t, cells[1][1]),
+			pagetest.Row(match[1], roundFigure(t, cells[0][2])+" ms", roundFigure(t, cells[2][1]),
 				roundFigure(t, cells[3][1])))
 	}
 	pagetest.Check(t, summaryPage, "figures", lines)
+	pagetest.Check(t, root+"README.md", "figures", lines[:4])
 
 	machine, _, _ := strings.Cut(pagetest.Part(t, measurementsPage, "machine")[0], ", github.com")
 	pagetest.Check(t, summaryPage, "machine", []string{sentence(machine)})
