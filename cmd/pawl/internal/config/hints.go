@@ -18,7 +18,7 @@ var (
 	// "listen: a:1", or the colon in a URL.
 	colonWithoutSpace = regexp.MustCompile(`(?:^|[{,])\s*([a-z][\w.-]*):(?:[^\s/]|/[^/])\S*`)
 	flowSequence      = regexp.MustCompile(`\[.*?\]`)
-	quotedBackslash   = regexp.MustCompile(`: "[^"\\]*\\[^"\\]`)
+	quotedBackslash   = regexp.MustCompile(`: ("[^"\\]*\\[^"\\](?:[^"\\]|\\.)*"?)`)
 	leadingZeros      = regexp.MustCompile(`^0+(\d+)$`)
 )
 
@@ -56,8 +56,10 @@ func syntaxHintFor(line string) string {
 			return "write a space after the colon of " + match[1]
 		}
 	}
-	if quotedBackslash.MatchString(line) {
-		return "a backslash in double quotes starts an escape; separate directories with /, even on Windows"
+	for _, match := range quotedBackslash.FindAllStringSubmatch(line, -1) {
+		if err := yaml.Load([]byte(match[1]), new(string)); err != nil { // a valid escape, such as \n, needs no hint
+			return "a backslash in double quotes starts an escape; separate directories with /, even on Windows"
+		}
 	}
 	return ""
 }

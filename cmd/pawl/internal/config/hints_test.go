@@ -76,6 +76,21 @@ func TestEditorArtifactsAreToleratedOrExplained(t *testing.T) {
 	}
 }
 
+func TestOnlyInvalidEscapesGetAHint(t *testing.T) {
+	for value, want := range map[string]bool{
+		`"first\n\nsecond"`: false,
+		`"a\t\"b\""`:        false,
+		`"C:\pawl"`:         true,
+		`"C:\temp\pawl"`:    true,
+		`"C:\temp\"`:        true,
+	} {
+		message := diagnostics(Load(write(t, "unknown_key: "+value), nil))
+		if got := strings.Contains(message, "a backslash"); got != want {
+			t.Errorf("%s: has a hint: %v, want %v: %s", value, got, want, message)
+		}
+	}
+}
+
 func TestAmbiguousNumbersCauseWarnings(t *testing.T) {
 	for _, c := range []struct {
 		text    string
