@@ -33,7 +33,7 @@ func (i issuer) sign(id, user, amount string) string {
 	claims := map[string]any{
 		"iss":     issuerName,
 		"aud":     realm,
-		"jti":     id, // Pawl accepts each ID once, even if the issuer signs it again
+		"jti":     id, // identifies the grant, so never reuse it for another one
 		"sub":     user,
 		"kind":    "credit.create",
 		"details": map[string]string{"account": "A-1187", "amount": amount},

@@ -98,13 +98,18 @@ func (i instance) stop() {
 	check(i.store.Close())
 }
 
-// describe formats a success or a rejection. For the other errors, see docs/reference/errors.md.
+// describe formats the result of a call. docs/reference/errors.md lists all error classes.
 func describe(op pawl.Operation, err error) string {
-	if errors.Is(err, pawl.ErrRefused) {
+	switch {
+	case err == nil:
+		return fmt.Sprintf("%s, %s", op.Status, op.Result)
+	case errors.Is(err, pawl.ErrRefused):
 		return fmt.Sprintf("rejected (%v)", err)
+	case errors.Is(err, pawl.ErrPending), errors.Is(err, pawl.ErrNotConfirmed): // as after a concurrent replay
+		return "no outcome yet; retry with the same token"
+	default:
+		return fmt.Sprintf("error (%v)", err)
 	}
-	check(err)
-	return fmt.Sprintf("%s, %s", op.Status, op.Result)
 }
 
 func check(err error) {
