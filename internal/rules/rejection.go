@@ -79,12 +79,15 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 }
 
 func newInvalidatedError(target Target, known driver.Known) error {
+	// Such a store might have lost the grant's use or revocation, and would run a renewed grant [A12].
+	const afterRestore = ", but if the store was restored or replaced, " +
+		"first check that the action didn't happen and wasn't revoked"
 	if target.Terms == driver.TermsStored {
 		return Refused(ReasonInvalidated,
-			"grant %s was invalidated by an operator; issue the same approval again, or request it again",
+			"grant %s was invalidated by an operator; issue the same approval again, or request it again"+afterRestore,
 			Quoted(target.Use.Name))
 	}
-	advice := "sign it again with the same ID"
+	advice := "sign it again with the same ID" + afterRestore
 	if target.Signed.ExpiresAt.Before(known.Now) {
 		// The grant's operation may have been purged, and a newly signed token would then run it again [P5].
 		advice = "it has also expired, and may have been used; " +
