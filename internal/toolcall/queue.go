@@ -84,7 +84,7 @@ func (q queue) blocks(r, call approvals.Review) bool {
 	switch {
 	case r.OperationID == call.OperationID || !wasApproved(r) || statusOf(r) == driver.Succeeded:
 		return false
-	case r.ID == call.After: // the agent has requested this rerun in response to r's outcome
+	case isRerunOf(call, r): // the agent has requested this rerun in response to r's outcome
 		return false
 	case !hasStarted(r) && !r.AskedAt.Before(call.AskedAt):
 		return false
@@ -92,6 +92,14 @@ func (q queue) blocks(r, call approvals.Review) bool {
 		return wasApproved(call) && !q.endedBefore(r, approvedAt(call))
 	}
 	return !q.endedBefore(r, call.AskedAt) || strings.Contains(call.Why+" ", overdueNote(r))
+}
+
+// isRerunOf reports whether call is a later request for the same action as r. It compares their IDs, because a server
+// of version 0.2 omits the After field.
+func isRerunOf(call, r approvals.Review) bool {
+	name, number := splitRequestID(call.ID)
+	earlierName, earlierNumber := splitRequestID(r.ID)
+	return name == earlierName && number > earlierNumber
 }
 
 // isDue reports whether a request is approved and its tool hasn't been called. That includes an operation whose owner

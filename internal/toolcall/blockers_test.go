@@ -1,0 +1,30 @@
+package toolcall
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// The requests have neither After nor EndedAt, as when an older server returns them [T5].
+func TestRerunIsNotQueuedBehindItsEarlierRuns(t *testing.T) {
+	for _, c := range []struct {
+		failed, next string
+		blocked      bool
+	}{
+		{failed: "copy-1a", next: "copy-1a/2", blocked: false},
+		{failed: "copy-1a", next: "copy-1a/2-again", blocked: false},
+		{failed: "copy-1a/2-again", next: "copy-1a/10-again", blocked: false},
+		{failed: "copy-1a", next: "copy-2b/2", blocked: true},
+		{failed: "copy-1a", next: "delete-3c", blocked: true},
+	} {
+		failed := approvals.Review{ID: c.failed, OperationID: "1", Status: "needs_reconciliation"}
+		next := approvals.Review{ID: c.next, OperationID: "2", Status: rules.RequestWaiting, AskedAt: time.Unix(1, 0)}
+		q := queue{"1": failed, "2": next}
+		if blocked := len(q.blockersOf(next)) > 0; blocked != c.blocked {
+			t.Errorf("%s blocks %s: %v, want %v", c.failed, c.next, blocked, c.blocked)
+		}
+	}
+}
