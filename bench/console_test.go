@@ -31,7 +31,7 @@ import (
 // runs on two small stores and reports nothing.
 func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
 
-// BenchmarkWarning measures how a request's page slows down with the number of requests. With -short, it runs on a
+// BenchmarkWarning measures a request's page, which searches many requests for duplicates. With -short, it runs on a
 // small store and reports nothing.
 func BenchmarkWarning(b *testing.B) { onEngines(b, measureWarning) }
 
@@ -211,10 +211,7 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 		operations, requests = 20_000, 20_000
 	}
 	s := newSite(operations)
-	var page, first, again []time.Duration
-	for range pagePasses {
-		page = append(page, s.timePage("/requests/REQUEST"))
-	}
+	var first, again []time.Duration
 	s.fillWithRequests(requests)
 	s.migrate()
 	for i := range pagePasses {
@@ -226,7 +223,7 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 		first = append(first, s.timePage(address))
 		again = append(again, s.timePage(address))
 	}
-	lines := []string{"| on " + engine + " | time, relative to a store with one request |", "|---|---|"}
+	lines := []string{"| on " + engine + " | time |", "|---|---|"}
 	for _, row := range []struct {
 		name  string
 		times []time.Duration
@@ -234,8 +231,7 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 		{"One request among 100,000, for the first time", first},
 		{"The same request again", again},
 	} {
-		ratio := medianMilliseconds(row.times) / medianMilliseconds(page)
-		lines = append(lines, fmt.Sprintf("| %s | %.2f |", row.name, ratio))
+		lines = append(lines, fmt.Sprintf("| %s | %.1f ms |", row.name, medianMilliseconds(row.times)))
 	}
 	b.Log("\n" + strings.Join(lines, "\n"))
 	if !testing.Short() {
