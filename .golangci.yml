@@ -30,3 +30,5 @@ linters:
       - {text: "store's clock", path: '^(cmd|jwtauth|telemetry|webhook|internal/(bench|wait|httpclient|keyset))/'}
       - {text: "store's clock", path: '^(console/seal|jwtgrant/keyfile|memstore/store|sqlitestore/(purge|writer))\.go'}
       - {text: "store's clock", path: '^(mongostore/(queue|view)|pgstore/(call|parallel_batches|batch_queue|statement_names))\.go'}
+      # An outside issuer has no store.
+      - {text: "store's clock", path: '^examples/signedgrants/issuer\.go'}
