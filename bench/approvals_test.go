@@ -30,10 +30,10 @@ func BenchmarkApprovals(b *testing.B) {
 				approvals.Rule{Kind: "a"}, approvals.Rule{Kind: "b"}, approvals.Rule{Kind: "c"})
 			must.Succeed(b, err)
 			lines = append(lines,
-				ratios(b, engine+", with a key", 80, without.KeyWorkload(), with.KeyWorkload(), 1, 64))
+				ratios(b, engine+", with a key", without.KeyWorkload(), with.KeyWorkload()))
 			if engine == "PostgreSQL" {
 				lines = append(lines,
-					ratios(b, engine+", with a stored grant", 80, without.GrantWorkload(), with.GrantWorkload(), 1, 64))
+					ratios(b, engine+", with a stored grant", without.GrantWorkload(), with.GrantWorkload()))
 			}
 		}
 		writeSection(b, "rules", lines...)
@@ -74,17 +74,17 @@ func latencyRow(b *testing.B, title string, subjects ...*bench.Workload) string 
 	return row
 }
 
-// ratios returns a table's row with the speed of a subject against a base, for each number of callers.
-func ratios(b *testing.B, title string, passes int, base, subject *bench.Workload, callers ...int) string {
+// ratios returns a table's row with the speed of a subject against a base, for 1 and 64 callers.
+func ratios(b *testing.B, title string, base, subject *bench.Workload) string {
+	const passes = 80
 	row := "| " + title + " |"
-	for _, n := range callers {
+	for _, n := range []int{1, 64} {
 		results := make([]bench.Result, 2)
 		for range passes {
 			must.Succeed(b,
 				bench.RunPass(b.Context(), []*bench.Workload{base, subject}, results, n, 60*time.Millisecond))
 		}
-		median, low, high := compareRates(results[1], results[0])
-		row += fmt.Sprintf(" **%.2f** (%.2f–%.2f) |", median, low, high)
+		row += " " + formatRatio(results, 1) + " |"
 	}
 	progress("%s", row)
 	return row

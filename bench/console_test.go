@@ -223,15 +223,11 @@ func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
 		first = append(first, s.timePage(address))
 		again = append(again, s.timePage(address))
 	}
-	lines := []string{"| on " + engine + " | time |", "|---|---|"}
-	for _, row := range []struct {
-		name  string
-		times []time.Duration
-	}{
-		{"One request among 100,000, for the first time", first},
-		{"The same request again", again},
-	} {
-		lines = append(lines, fmt.Sprintf("| %s | %.1f ms |", row.name, medianMilliseconds(row.times)))
+	lines := []string{
+		"| on " + engine + " | time |",
+		"|---|---|",
+		fmt.Sprintf("| One request among 100,000, for the first time | %.1f ms |", medianMilliseconds(first)),
+		fmt.Sprintf("| The same request again | %.1f ms |", medianMilliseconds(again)),
 	}
 	b.Log("\n" + strings.Join(lines, "\n"))
 	if !testing.Short() {

@@ -79,7 +79,7 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 }
 
 func newInvalidatedError(target Target, known driver.Known) error {
-	// Such a store might have lost the grant's use or revocation, and would run a renewed grant [A12].
+	// A restored or new store might have lost the grant's use or revocation, and would run a renewed grant [A12].
 	const afterRestore = ", but if the store was restored or replaced, " +
 		"first check that the action didn't happen and wasn't revoked"
 	if target.Terms == driver.TermsStored {

@@ -68,20 +68,14 @@ func unpublishedAddresses(files []*file, report report) {
 	}
 }
 
-// versionRemark matches a remark about one of Pawl's versions. Those of other programs have more digits.
-var versionRemark = regexp.MustCompile(
-	`(?i)\b(versions?( before| up to)?|older than) [01]\.\d\b($|[^.]|\.( |$))|\bolder (version|instance|server)`)
+// versionRemarkPattern matches a remark about one of Pawl's versions. Those of other programs have more digits.
+const versionRemarkPattern = `(?i)\b(versions?( before| up to)?|older than) [01]\.\d\b($|[^.]|\.( |$))` +
+	`|\bolder (version|instance|server)`
 
 // checkVersionRemarks finds version history in the pages that describe only current behavior.
 func checkVersionRemarks(files []*file, report report) {
-	for _, f := range files {
-		if !slices.Contains([]string{"docs/guides", "docs/quickstarts", "docs/reference"}, f.dir()) {
-			continue
-		}
-		for i, line := range strings.Split(f.text, "\n") {
-			if found := versionRemark.FindString(line); found != "" {
-				report(fmt.Sprintf("%s:%d", f.path, i+1), "%q", found)
-			}
-		}
-	}
+	pages := slices.DeleteFunc(slices.Clone(files), func(f *file) bool {
+		return !slices.Contains([]string{"docs/guides", "docs/quickstarts", "docs/reference"}, f.dir())
+	})
+	forbidPattern(versionRemarkPattern)(pages, report)
 }
