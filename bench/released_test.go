@@ -23,7 +23,7 @@ type rateFunc func(callers int) float64
 // Each runs in its own process, on its own database.
 func BenchmarkReleased(b *testing.B) {
 	server := startPostgres(b)
-	released, current := buildRates(b)
+	released, current := buildRates(b, releasedtest.Sixth)
 	progress("| relative to the last release | 1 caller | 64 callers |")
 	for _, earlier := range []int{100, 10_000} {
 		url := fillStore(b, current, newSQLiteURL(b), earlier)
@@ -49,7 +49,7 @@ func BenchmarkReleased(b *testing.B) {
 // BenchmarkConditions measures how a store's size, indexes, and version, and a duplicate request, affect approvals.
 func BenchmarkConditions(b *testing.B) {
 	server := startPostgres(b)
-	released, current := buildRates(b)
+	released, current := buildRates(b, releasedtest.Fifth) // its stores lack the index of unsettled actions
 	usual := postgresRate(b, server, current, current, "approver")
 	lines := []string{
 		"| relative throughput | 1 caller | 64 callers |",
@@ -72,11 +72,11 @@ func BenchmarkConditions(b *testing.B) {
 	publish(b, "conditions", lines)
 }
 
-// buildRates builds testdata/rates with the last release and with this version, and returns both programs.
-func buildRates(b *testing.B) (released, current string) {
+// buildRates builds testdata/rates with a release and with this version, and returns both programs.
+func buildRates(b *testing.B, release releasedtest.Release) (released, current string) {
 	source, err := filepath.Abs("testdata/rates/main.go")
 	must.Succeed(b, err)
-	released = releasedtest.BuildProgram(b, releasedtest.Source(b, releasedtest.Fifth), source, "released")
+	released = releasedtest.BuildProgram(b, releasedtest.Source(b, release), source, "released")
 	current = releasedtest.BuildWith(b, releasedtest.PinnedToolchain, releasedtest.Root(b), source, "current")
 	return released, current
 }

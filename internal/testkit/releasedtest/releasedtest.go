@@ -35,11 +35,13 @@ const (
 	Fourth Release = "3f24a89c9e650c6d1f9ee71d977b52bf43dc8752"
 	// Fifth, version 1.0, adds the search for tool calls, pending results in the packages, and an index of actions.
 	Fifth Release = "b0e2633872b1de4272d4e6f635661839de71bda9"
+	// Sixth, version 1.1, adds declared outcomes, provider IDs of pending actions, and the withdrawal of tool calls.
+	Sixth Release = "f60a208cd7795dd670c5dd8a87b22f034660c8ae"
 )
 
 // Releases returns all releases, oldest first.
 func Releases() []Release {
-	return []Release{First, Second, Third, Fourth, Fifth}
+	return []Release{First, Second, Third, Fourth, Fifth, Sixth}
 }
 
 // AtLeast reports whether r is the release first or a later one.
