@@ -57,13 +57,10 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 	if err == nil && inProgress(resolved.Review) {
 		j = h.ensureJob(parsed.action, resolved.Review, attempt)
 	} else if err == nil && isOverdue(resolved.Review) {
-		j = h.jobOf(resolved.OperationID) // exists while this process waits for the tool
+		j, resolved.Review, err = h.findOverdueOwner(ctx, resolved.Review, parsed.from)
+		err = rules.KeepUncertain(err) // [C2]
 		if j != nil {
 			j.setAttempt(attempt)
-		} else {
-			// The job may have saved the outcome and ended since the request was read.
-			resolved.Review, err = h.backend.Review(ctx, resolved.OperationID, parsed.from.Caller)
-			err = rules.KeepUncertain(err) // [C2]
 		}
 	}
 	if c.OnSubmitted != nil {

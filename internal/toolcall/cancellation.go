@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -64,6 +65,21 @@ func (h *Holder) callWithin(ctx context.Context, limit time.Duration, j *job, t 
 	}
 	j.update(func(s *jobStatus) { s.overdue = true })
 	return callResult{err: &overdueError{response: response}}
+}
+
+// findOverdueOwner returns the job that is still waiting for the tool of the overdue call r. If there is none, it
+// returns the call's current state instead, because a job can have saved the outcome and ended since r was read.
+func (h *Holder) findOverdueOwner(
+	ctx context.Context, r approvals.Review, from api.From,
+) (*job, approvals.Review, error) {
+	if owner := h.jobOf(r.OperationID); owner != nil && owner.status().overdue {
+		return owner, r, nil
+	}
+	current, err := h.backend.Review(ctx, r.OperationID, from.Caller)
+	if isNotFound(err) { // it belongs to another credential, so it didn't run here
+		return nil, r, nil
+	}
+	return nil, current, err
 }
 
 // awaitOverdue waits until an overdue tool responds, is canceled, or loses its connection, and saves and returns how it

@@ -32,6 +32,8 @@ type job struct {
 	// sinceUnblocked measures how long no other call has blocked this one, or is nil. Only the job's goroutine uses it.
 	sinceUnblocked *wait.Stopwatch
 
+	logAdoptionOnce sync.Once
+
 	// toolCtx ends when the client's cancellation is forwarded to the tool. See Options.ForwardCancel.
 	toolCtx    context.Context
 	cancelTool context.CancelCauseFunc
@@ -64,6 +66,8 @@ type jobStatus struct {
 
 	started bool // this process has started the operation
 	overdue bool // the tool has exceeded its timeout, and this process still waits for it
+
+	queueChanged bool // another of the caller's calls has ended here since this job began to read the queue
 }
 
 // isUnfinished reports whether the agent should call again for the outcome.

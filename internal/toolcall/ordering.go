@@ -106,7 +106,27 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 		j.sinceUnblocked = new(wait.Start())
 	}
 	mayRunHere := j.wasReceivedHere() || j.sinceUnblocked.Elapsed() >= adoptionGrace
-	return mayRunHere && h.claimTurn(j), nil
+	if !mayRunHere || !h.claimTurn(j) {
+		return false, nil
+	}
+	if j.status().queueChanged { // that call can have failed after the store responded
+		h.endTurn(j)
+		j.wakeUp()
+		return false, nil
+	}
+	if !j.wasReceivedHere() {
+		j.logAdoptionOnce.Do(func() {
+			h.options.Logger.Info("pawl: adopting a tool call that another process received", "operation", j.operationID)
+		})
+	}
+	return true, nil
+}
+
+// markQueueChanged makes a caller's jobs read the queue again before they start. Call it while holding the turn.
+func (h *Holder) markQueueChanged(caller identity) {
+	for _, j := range h.jobsOf(caller) {
+		j.update(func(s *jobStatus) { s.queueChanged = true })
+	}
 }
 
 // isNext reports whether the first two rules let j start. Jobs poll independently, and another process may have
@@ -117,6 +137,7 @@ func (h *Holder) isNext(j *job) (bool, error) {
 	if findAwaited(j, h.jobsOf(j.caller), nil) != nil {
 		return false, nil
 	}
+	j.update(func(s *jobStatus) { s.queueChanged = false })
 	q, _, err := h.withdrawBlocked(h.lifetime, j, false)
 	if err != nil {
 		return false, err

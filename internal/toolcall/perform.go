@@ -42,6 +42,7 @@ func (h *Holder) perform(j *job, task api.Task, probe func(*job) (tool, error)) 
 		s.lastErr = nil
 		s.started = true
 	})
+	defer h.markQueueChanged(j.caller)
 	callCtx, endCall := context.WithCancel(context.WithValue(j.toolCtx, dialogKey{}, &j.dialog))
 	defer endCall()
 	var spec tool

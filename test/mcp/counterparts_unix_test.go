@@ -18,7 +18,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -66,7 +65,7 @@ func TestRealFilesystemServer(t *testing.T) {
 			w.wantText(next.send(request("tools/call",
 				`{"name":"create_directory","arguments":{"path":"`+project+`"}}`)), "waiting")
 			if w.hasMode("slow") {
-				time.Sleep(7 * time.Second) // the client responds only after the proxy has adopted the call
+				w.awaitAdoption(next) // the client responds only now
 			}
 			fmt.Fprintln(next.in, rootsResponse)
 		}

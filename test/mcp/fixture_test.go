@@ -421,6 +421,12 @@ func (w *fixture) awaitStatus(status, id string) {
 	w.eventually(status, func() bool { return w.review(id).Status == status })
 }
 
+// awaitAdoption waits until a proxy is about to run a call that another process received.
+func (w *fixture) awaitAdoption(p *proxy) {
+	w.Helper()
+	w.eventually("the adoption", func() bool { return p.log.has("adopting a tool call") })
+}
+
 // awaitDelivery waits until the proxy has stored, in the background, that it delivered a result. --repeat-within starts
 // then.
 func (w *fixture) awaitDelivery(id string) {

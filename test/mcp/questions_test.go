@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -200,7 +199,7 @@ func TestApprovedCallWaitsForTheRoots(t *testing.T) {
 		p.initSession()
 		w.wantText(p.readLine(), "roots/list")
 		p.send(request("tools/call", `{"name":"create_credit","arguments":{"account":"unrelated"}}`))
-		time.Sleep(7 * time.Second) // a slow client, which responds only after the proxy has adopted the call
+		w.awaitAdoption(p) // a slow client, which responds only now
 		fmt.Fprintln(p.in, projectRoots)
 		w.awaitStatus("succeeded", id)
 	})
