@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // TestBackgroundWorkUsesTheIndex adds a row that makes its reader panic.
@@ -23,5 +24,23 @@ func TestBackgroundWorkUsesTheIndex(t *testing.T) {
 	_, purgeErr := s.Purge(ctx, 1)
 	if err := errors.Join(revokeErr, takeOverErr, operationsErr, requestsErr, purgeErr); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestRequestsCopiesOnlyItsPage(t *testing.T) {
+	const requests = 1000
+	s := must.Value(New(nil))
+	for i := range requests {
+		id := driver.OperationID{byte(i), byte(i >> 8)}
+		s.rows[id] = &row{request: &driver.Request{ID: id}}
+		s.withRequest[id] = s.rows[id]
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		if page := must.Value(s.Requests(t.Context(), driver.RequestFilter{Limit: 2})); len(page.Items) != 2 {
+			t.Errorf("got %d requests, want 2", len(page.Items))
+		}
+	})
+	if allocations > requests/10 {
+		t.Errorf("a page of 2 out of %d requests takes %v allocations", requests, allocations)
 	}
 }
