@@ -157,20 +157,6 @@ func TestRun_OnAServerWithDefaultTimings(t *testing.T) {
 	wantShell(t, dir, run+" --key k --kind another.kind --timeout 15s -- true", 0) // the key is unused
 }
 
-func TestSuggestionsOmitPasswords(t *testing.T) {
-	for address, want := range map[string]string{
-		"postgres://app:secret@db:5432/shop?sslmode=require":               "postgres://app@db:5432/shop?sslmode=require",
-		"postgres://app:se?cret@db/shop":                                   "postgres://app@db/shop",
-		"postgres://db:5432/shop?user=a@b&password=x@y&sslpassword=z":      "postgres://db:5432/shop?user=a@b",
-		"mongodb://app:secret@a:1,b:2/?tlsCertificateKeyFilePassword=x":    "mongodb://app@a:1,b:2/",
-		"mongodb+srv://a/?w=1;authMechanismProperties=AWS_SESSION_TOKEN:x": "mongodb+srv://a/?w=1",
-	} {
-		if got := withoutPasswords(address); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
 func TestSearchPathWithoutASchemaGetsAWarning(t *testing.T) {
 	t.Parallel()
 	const warning = "search_path doesn't select the store"

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -108,20 +107,6 @@ func visit(t *testing.T, browser *http.Client, address string, form url.Values, 
 		t.Fatal(err)
 	}
 	return string(page)
-}
-
-func TestQuoteForShellPreservesValue(t *testing.T) {
-	t.Parallel()
-	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("this system has no sh")
-	}
-	for _, value := range []string{"http://127.0.0.1:7295", "http://[::1]:7295", `it's "$HOME" ~ *`} {
-		got, err := exec.CommandContext(t.Context(),
-			"sh", "-c", "export V="+quoteForShell(value)+`; printf %s "$V"`).Output()
-		if err != nil || string(got) != value {
-			t.Errorf("%s became %s, %v", value, got, err)
-		}
-	}
 }
 
 func TestServe_DevLogsNoWarnings(t *testing.T) {

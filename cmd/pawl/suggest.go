@@ -3,19 +3,19 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 
+	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/readable"
 )
 
 // selection returns the flags that a suggested command needs to use the same store or server, each after a space. It
 // omits passwords, and whatever comes from the environment.
 func (f backendFlags) selection() string {
-	flags := formatFlag("server", withoutPasswords(f.Server)) + formatFlag("store", withoutPasswords(f.Store))
+	flags := formatFlag("server", storeurl.WithoutPasswords(f.Server))
+	flags += formatFlag("store", storeurl.WithoutPasswords(f.Store))
 	if f.Schema != os.Getenv("PAWL_SCHEMA") {
 		flags += formatFlag("schema", f.Schema)
 	}
@@ -34,28 +34,9 @@ func formatFlag(name, value string) string {
 	case value == "":
 		return ""
 	case strings.HasPrefix(value, "-"):
-		return " --" + name + "=" + quoteForShell(value)
+		return " --" + name + "=" + readable.QuoteWord(value)
 	}
-	return " --" + name + " " + quoteForShell(value)
-}
-
-var userPassword = regexp.MustCompile(`^([\w+]+://[^:/]*):[^/]*@`)
-
-// withoutPasswords removes the secrets from a URL. Package url can't parse the host lists of a database's URL.
-func withoutPasswords(address string) string {
-	if strings.HasPrefix(address, "sqlite:") {
-		return address
-	}
-	address, query, _ := strings.Cut(userPassword.ReplaceAllString(address, "$1@"), "?")
-	options := strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == ';' })
-	options = slices.DeleteFunc(options, func(option string) bool {
-		name, _, hasValue := strings.Cut(option, "=")
-		name, err := url.QueryUnescape(name)
-		name = strings.ToLower(name)
-		// MongoDB's mechanism properties can hold a session token.
-		return err != nil || !hasValue || strings.HasSuffix(name, "password") || name == "authmechanismproperties"
-	})
-	return strings.TrimSuffix(address+"?"+strings.Join(options, "&"), "?")
+	return " --" + name + " " + readable.QuoteWord(value)
 }
 
 // explainMissingRule adds the steps for creating an approval rule to an error that says that kind has none.
@@ -75,7 +56,7 @@ func (f backendFlags) explainMissingRule(err error, kind string) error {
 		"Run pawl migrate --config pawl.yaml, and then use --config pawl.yaml instead of --dev or --store"
 	store := "sqlite:pawl.db" // a rule is permanent, so keep it out of the shared development store
 	if !f.usesDevStore() {
-		store = withoutPasswords(cmp.Or(f.Store, os.Getenv("PAWL_STORE")))
+		store = storeurl.WithoutPasswords(cmp.Or(f.Store, os.Getenv("PAWL_STORE")))
 	}
 	return fmt.Errorf(steps, err, store, kind)
 }

@@ -24,7 +24,7 @@ func ParseList(value jsontext.Value) (list List) {
 		if err != nil || item.Kind() != '"' {
 			return nil
 		}
-		list = append(list, quoteWord(item.String()))
+		list = append(list, QuoteWord(item.String()))
 	}
 	return list
 }
@@ -35,9 +35,12 @@ func (l List) String() string { return strings.Join(l, " ") }
 // Label returns the type to display beside the command line, which could otherwise pass for a single string.
 func (l List) Label() string { return fmt.Sprintf("list of %d", len(l)) }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+// plainWord matches a word that needs no quotes. In zsh, a leading = is an expansion.
+var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
 
-func quoteWord(word string) string {
+// QuoteWord returns word as one argument, or as the value of an assignment, for a POSIX shell. It adds quotes only if
+// they are necessary.
+func QuoteWord(word string) string {
 	switch {
 	case plainWord.MatchString(word):
 		return word

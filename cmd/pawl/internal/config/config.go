@@ -223,7 +223,7 @@ func (c *Config) parse(data []byte, dir string, flags map[string]string) error {
 	if err := c.decode(data, c, "store and credentials"); err != nil {
 		return err
 	}
-	if _, has := redactPasswords(c.Store); has && storeURLPrefix.MatchString(c.Store) {
+	if _, has := storeurl.MaskPasswords(c.Store); has && storeURLPrefix.MatchString(c.Store) {
 		return joinProblems([]string{
 			"store has a password, or isn't a valid URL; put the password in a file, and set store_password_file",
 		})
@@ -302,8 +302,8 @@ func (c *Config) applyOverrides(flags map[string]string) error {
 
 // String returns the configuration as YAML, without secrets.
 func (c Config) String() string {
-	c.Store, _ = redactPasswords(c.Store)
-	c.Notify.URL, _ = redactPasswords(c.Notify.URL)
+	c.Store, _ = storeurl.MaskPasswords(c.Store)
+	c.Notify.URL, _ = storeurl.MaskPasswords(c.Notify.URL)
 	if before, _, query := strings.Cut(c.Notify.URL, "?"); query { // any parameter can be a secret
 		c.Notify.URL = before + "?xxxxx"
 	}
@@ -338,7 +338,8 @@ func (c Config) NeedRestart(next Config) (keys []string) {
 // StoreAddress returns the store's address. It adds the password from StorePasswordFile, unless the URL already has a
 // password or the store is SQLite.
 func (c Config) StoreAddress(warn func(...string)) (storeurl.Address, error) {
-	if _, has := redactPasswords(c.Store); has || c.StorePasswordFile == "" || strings.HasPrefix(c.Store, "sqlite:") {
+	_, hasPassword := storeurl.MaskPasswords(c.Store)
+	if hasPassword || c.StorePasswordFile == "" || strings.HasPrefix(c.Store, "sqlite:") {
 		return storeurl.Parse(c.Store, c.Schema)
 	}
 	password, warnings, err := secret.Password(c.StorePasswordFile)
@@ -347,7 +348,7 @@ func (c Config) StoreAddress(warn func(...string)) (storeurl.Address, error) {
 		return storeurl.Address{}, driver.Errorf(driver.ErrMisconfigured,
 			"the password of the store can't be used: %w", err)
 	}
-	u, err := parseStore(c.Store)
+	u, err := storeurl.ParseURL(c.Store)
 	if err != nil {
 		return storeurl.Address{}, err
 	}

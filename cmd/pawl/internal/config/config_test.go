@@ -287,14 +287,3 @@ func TestLoad_MongoHosts(t *testing.T) {
 		}
 	}
 }
-
-func TestRedacted_MongoPasswords(t *testing.T) { // [S2]
-	for _, rest := range []string{
-		"pawl:hunter2@a:1,b/shop", "pawl:hunter2/x@a/shop", "pawl:1/hunter2@a/shop", "pawl:1?hunter2@a/shop", "pawl:1#hunter2@a/shop",
-		"pawl:x@hunter2/y@a/shop", "pawl:hunter2/shop", "a/shop?tls=true;tlsCertificateKeyFilePassword=hunter2",
-	} {
-		if shown, has := redactPasswords("mongodb://" + rest); !has || strings.Contains(shown, "hunter2") {
-			t.Errorf("%s is shown as %s; has a password = %v", rest, shown, has)
-		}
-	}
-}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,10 +17,6 @@ import (
 )
 
 var (
-	// mongoParts splits a connection string into the scheme with the user, the hosts, and the rest.
-	mongoParts = regexp.MustCompile(`^(mongodb(?:\+srv)?://(?:[^@/?#]*@)?)` +
-		`((?:(?:\[[\w:.%]+\]|[^@/?#:,]+)(?::\d+)?,?)+)([/?][^@#]*)?$`)
-	mongoSecret    = regexp.MustCompile(`(?i)^\w*password=|AWS_SESSION_TOKEN`)
 	storeURLPrefix = regexp.MustCompile(`^(sqlite:.|postgres(ql)?://|mongodb(\+srv)?://)`)
 	webhookName    = regexp.MustCompile(`^[\w-]+$`)
 )
@@ -145,44 +140,4 @@ func (k Kind) validateTimings() error {
 			"or remove the section if any of them doesn't apply")
 	}
 	return rules.CheckKindTimings(timings.Timings{}.Filled(), k.Timings(), rules.SettingNamesFor(audience.Command))
-}
-
-// parseStore parses a store URL or a MongoDB connection string. The latter isn't a valid URL: it can list several
-// hosts, its password ends only at an @, and semicolons can separate its options.
-func parseStore(store string) (*url.URL, error) {
-	if !strings.HasPrefix(store, "mongodb") {
-		return url.Parse(store)
-	}
-	parts := mongoParts.FindStringSubmatch(store)
-	if parts == nil {
-		return nil, errors.New("the connection string is invalid")
-	}
-	u, err := url.Parse(parts[1] + "hosts" + strings.ReplaceAll(parts[3], ";", "&"))
-	if err == nil {
-		u.Host, err = url.PathUnescape(parts[2])
-	}
-	return u, err
-}
-
-// redactPasswords masks the passwords in a URL, and reports whether there were any. A URL that can't be parsed might
-// contain a password, so it is hidden entirely and reported as having one.
-func redactPasswords(store string) (string, bool) {
-	if strings.HasPrefix(store, "sqlite:") {
-		return store, false
-	}
-	u, err := parseStore(store)
-	if err != nil {
-		return "(invalid)", true
-	}
-	_, hasPassword := u.User.Password()
-	query := u.Query()
-	for name := range query {
-		if strings.Contains(name, "password") ||
-			strings.HasPrefix(store, "mongodb") && mongoSecret.MatchString(name+"="+query.Get(name)) {
-			query.Set(name, "xxxxx")
-			hasPassword = true
-		}
-	}
-	u.RawQuery = query.Encode()
-	return u.Redacted(), hasPassword
 }

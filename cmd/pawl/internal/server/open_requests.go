@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/readable"
 )
 
 const (
@@ -105,32 +106,25 @@ func tenantFlag(req *driver.Request) string {
 	if req.For.Tenant == "" {
 		return ""
 	}
-	return "--tenant=" + quoteForShell(req.For.Tenant) + " "
+	return "--tenant=" + quoteOrEncode(req.For.Tenant) + " "
 }
 
 // lastArgument quotes a positional argument, and keeps it from being read as a flag.
 func lastArgument(text string) string {
 	if strings.HasPrefix(text, "-") {
-		return "-- " + quoteForShell(text)
+		return "-- " + quoteOrEncode(text)
 	}
-	return quoteForShell(text)
+	return quoteOrEncode(text)
 }
 
-var (
-	plainWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
+// quotableText excludes the characters that would end a quotation in some shell, or that the log would escape.
+var quotableText = regexp.MustCompile(`^[\pL\pN_ .,:@/#+=|-]+$`)
 
-	// quotableText excludes the characters that would end a quotation in some shell, or that the log would escape.
-	quotableText = regexp.MustCompile(`^[\pL\pN_ .,:@/#+=|-]+$`)
-)
-
-// quoteForShell quotes text that a requester may have chosen, for a command that an operator will paste. Text that
+// quoteOrEncode quotes text that a requester may have chosen, for a command that an operator will paste. Text that
 // can't be quoted safely becomes a placeholder, percent-encoded so that the operator can still identify it.
-func quoteForShell(text string) string {
-	switch {
-	case plainWord.MatchString(text):
-		return text
-	case quotableText.MatchString(text):
-		return "'" + text + "'"
+func quoteOrEncode(text string) string {
+	if quotableText.MatchString(text) {
+		return readable.QuoteWord(text)
 	}
 	return "'(decode " + url.QueryEscape(text) + ")'"
 }

@@ -97,7 +97,7 @@ func TestSuggestedCommandsAreSafeToPaste(t *testing.T) {
 	for id, want := range map[string]string{
 		"ticket-42":  "ticket-42",
 		"ticket #42": "'ticket #42'",
-		"--help":     "-- '--help'",
+		"--help":     "-- --help",
 		"a'$(date)":  "'(decode a%27%24%28date%29)'",
 	} {
 		if got := lastArgument(id); got != want {
