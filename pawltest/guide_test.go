@@ -61,3 +61,6 @@ func TestApprovalExpires(t *testing.T) {
 		t.Errorf("got %v, want ErrExpired", err)
 	}
 }
+
+// The example can't run under go test, because it starts a test of its own.
+func TestExamplePasses(t *testing.T) { testTransfers(t) }
