@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -48,6 +49,8 @@ type approvalServer struct {
 	server *httptest.Server
 	writes atomic.Int32 // requests to execute an action
 	log    bytes.Buffer
+
+	failsReviews atomic.Bool // reads of approval requests get 503
 }
 
 func (w *fixture) serveApprovals(t *testing.T, handler pawl.Handler) *approvalServer {
@@ -69,6 +72,10 @@ func (w *fixture) serveApprovals(t *testing.T, handler pawl.Handler) *approvalSe
 	s.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/operations" {
 			s.writes.Add(1)
+		}
+		if s.failsReviews.Load() && strings.HasPrefix(r.URL.Path, "/v1/approvals") {
+			http.Error(w, "no healthy upstream", http.StatusServiceUnavailable)
+			return
 		}
 		api.ServeHTTP(w, r)
 	}))
@@ -169,5 +176,18 @@ func TestMissingHandlerIsNotFinalDuringAnOutage(t *testing.T) { // [A16]
 	noError(t, c.Close()) // a closed client doesn't retry
 	if _, err := c.Execute(t.Context(), r); !errors.Is(err, pawl.ErrNotConfirmed) {
 		t.Errorf("got %v, want ErrNotConfirmed", err)
+	}
+}
+
+func TestRejectionIsNotFinalIfTheRequestCannotBeRead(t *testing.T) { // [A16, C1]
+	w := newFixture(t)
+	s := w.serveApprovals(t, pawl.Handle(w))
+	r := s.ask(t, "5.00")
+	s.failsReviews.Store(true)
+	c := open(t, s.server.URL, token, &client.Options{Passive: true}, pawl.Handle(succeeds[olderCredit]{}))
+	noError(t, c.Close()) // a closed client doesn't retry
+	_, err := c.Execute(t.Context(), r)
+	if !errors.Is(err, pawl.ErrNotConfirmed) || errors.Is(err, pawl.ErrInvalid) || rules.IsProvisional(err) {
+		t.Errorf("got %v, want ErrNotConfirmed because of the failed read", err)
 	}
 }

@@ -1,6 +1,7 @@
 package sqlitestore
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"testing"
@@ -41,5 +42,38 @@ func TestProbeHidesNoDuplicate(t *testing.T) { // [Q13]
 	}
 	if _, err := desk.Approve(ctx, bob, seen, ""); driver.ReasonOf(err) != "same_action" {
 		t.Errorf("an approval without the warning returns %v", err)
+	}
+}
+
+// After a kind's first rule, the index starts over, and the probe reads only the newest unindexed operations.
+func TestProbeHidesNoOperationFromBeforeTheFirstRule(t *testing.T) { // [Q13]
+	ctx, path := t.Context(), newPath(t)
+	s := must.Value(Open(ctx, path, nil))
+	defer func() { must.Succeed(t, s.Close()) }()
+	gate := must.Value(pawl.New(ctx, s, &pawl.Config{Passive: true}))
+	defer func() { must.Succeed(t, gate.Close()) }()
+	ana, bob := pawl.Caller{Principal: "ana"}, pawl.Caller{Principal: "bob"}
+	keyed := pawl.Request{Under: pawl.Key("order-1"), Caller: ana, Intent: probedAction{Order: 1}}
+	op, err := pawl.ExecuteFunc(ctx, gate, keyed, func(context.Context, pawl.Call[probedAction]) (pawl.Outcome, error) {
+		return pawl.Outcome{}, errors.New("timeout")
+	})
+	if op.Status != pawl.StatusUnknown {
+		t.Fatalf("the operation is %v: %v", op.Status, err)
+	}
+	execSQL(t, path, `
+		UPDATE pawl_operations SET created_at = created_at - 5000;
+		CREATE TEMP TABLE copies AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 4000)
+			SELECT o.* FROM pawl_operations AS o, n;
+		UPDATE copies SET id = randomblob(16), created_at = created_at + rowid, details = '{"Order":2}';
+		INSERT INTO pawl_operations SELECT * FROM copies`)
+
+	desk := must.Value(approvals.New(ctx, gate, approvals.Rule{Kind: "refund"}))
+	_, err = desk.Ask(ctx, approvals.Request{ID: "again", For: ana, Intent: keyed.Intent})
+	if !errors.Is(err, pawl.ErrPending) {
+		t.Fatal(err)
+	}
+	same := must.Value(desk.Get(ctx, bob, "again")).SameAction
+	if len(same) != 1 || same[0].Status != "unknown" {
+		t.Errorf("the approver is warned about %+v, want the unsettled operation", same)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestReasonKeepsProviderID(t *testing.T) {
@@ -71,5 +72,23 @@ func TestQuotedReasonKeepsTheStoredIDs(t *testing.T) { // [G7]
 		if got := change.Next.Reason; !strings.HasSuffix(got, ids) || rules.ProviderID(got) != "re_1" {
 			t.Errorf("%q is stored as %q", text, got)
 		}
+	}
+}
+
+func TestRecordFromBeforeTheFirstCallCannotFailTheOperation(t *testing.T) { // [G7, M3]
+	now := secondOwner.Since
+	op := opWithTwoPermits(driver.Admitted, "")
+	op.Standing = 1
+	observe := func(out rules.Outcome) {
+		op = rules.Observe(op, rules.Observation{Outcome: out}, true, now).Next
+	}
+	op = must.Value(rules.Report(op, secondOwner, rules.Outcome{Type: rules.OutcomeNotSent}, 0, now)).Next
+	observe(rules.Pending("re_older", ""))
+
+	op.Standing = 1 // the real call
+	op = must.Value(rules.Report(op, secondOwner, rules.Pending("re_real", ""), 0, now)).Next
+	observe(rules.Outcome{Type: rules.OutcomeFailed, Record: rules.Record{ID: "re_older"}})
+	if op.Status != driver.Unknown || rules.ProviderID(op.Reason) != "re_real" {
+		t.Errorf("the operation is %v (%s), although its own call is pending", op.Status, op.Reason)
 	}
 }
