@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -273,8 +274,7 @@ func TestServerErrors(t *testing.T) {
 	url := w.serve(t, nil)
 	page := httptest.NewServer(http.NotFoundHandler())
 	defer page.Close()
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closedURL := "http://" + porttest.Reserve(t)
 	short, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	for _, c := range []struct {
@@ -285,8 +285,8 @@ func TestServerErrors(t *testing.T) {
 	}{
 		{url, "wrong-0123456789abcdef", nil, pawl.ErrRefused, "bearer token"},
 		{page.URL, token, nil, pawl.ErrMisconfigured, page.URL},
-		{closed.URL, token, nil, pawl.ErrUnavailable, closed.URL},
-		{closed.URL, token, []pawl.Handler{pawl.Handle(w)}, pawl.ErrNotConfirmed, "can still run"},
+		{closedURL, token, nil, pawl.ErrUnavailable, closedURL},
+		{closedURL, token, []pawl.Handler{pawl.Handle(w)}, pawl.ErrNotConfirmed, "can still run"},
 	} {
 		_, err := open(t, c.url, c.token, &client.Options{Passive: true}, c.handlers...).Execute(short, r)
 		if driver.ClassOf(err) != c.want || !strings.Contains(err.Error(), c.text) ||

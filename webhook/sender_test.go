@@ -24,6 +24,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -289,8 +290,7 @@ func TestSender_Unreachable(t *testing.T) {
 	}))
 	defer r.Close()
 	r.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)
-	gone := httptest.NewServer(nil)
-	gone.Close()
+	goneURL := "http://" + porttest.Reserve(t)
 	private := sender(t, must.Value(memstore.New(nil)), r.URL)
 	for _, c := range []struct {
 		from      *Sender
@@ -299,7 +299,7 @@ func TestSender_Unreachable(t *testing.T) {
 		{public, r.URL, "127.0.0.1 isn't a public address"},
 		{public, strings.Replace(r.URL, "127.0.0.1", "localhost", 1), "1 isn't a public address"}, // also by name
 		{private, r.URL, "certificate"},
-		{private, gone.URL, "refused"},
+		{private, goneURL, "refused"},
 	} {
 		c.from.url = c.url + "/?token=hush"
 		problem := c.from.post(t.Context(), "", nil).problem

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -238,7 +239,7 @@ func TestReloadRemovesPermissionOnEveryChannel(t *testing.T) {
 // A metric reports the failed reload until the error is corrected.
 func TestFailedReloadStillAppliesValidChanges(t *testing.T) {
 	t.Parallel()
-	monitoring := freeAddress(t)
+	monitoring := porttest.Reserve(t)
 	d := startWithTokens(t,
 		fmt.Sprintf(accessConfig, "bob: {token_file: bob.token, rights: [audit]}", "monitoring_listen: "+monitoring))
 	reload := func(want string) {

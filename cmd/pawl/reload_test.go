@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // monitor returns the response of the monitoring listener at address.
@@ -26,7 +28,7 @@ func TestReloadFailsWhileAChangeNeedsARestart(t *testing.T) {
 	t.Parallel()
 	const webhook = "\nwebhooks: {bank: {signature_header: Stripe-Signature, secret_file: bob.token, " +
 		"kind: payout, operation_id: id, status: status, succeeded: [paid]}}"
-	monitoring := freeAddress(t)
+	monitoring := porttest.Reserve(t)
 	original := fmt.Sprintf(accessConfig, "", "monitoring_listen: "+monitoring+webhook)
 	d := startWithTokens(t, original)
 	for _, c := range []struct{ file, text, keys string }{
@@ -97,7 +99,7 @@ func TestReloadAppliesClientAuthorities(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			monitoring := freeAddress(t)
+			monitoring := porttest.Reserve(t)
 			common := "monitoring_listen: " + monitoring + "\n"
 			d, clients := startWithClients(t, common+c.before)
 			if status := d.get(t.Context(), clients["old"], "/v1/operations", tokenOf("carol")); status != 200 {

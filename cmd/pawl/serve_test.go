@@ -26,6 +26,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // A deployment is a directory with a server's configuration, and the server's process once it has started.
@@ -210,17 +212,6 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 	}
 }
 
-// freeAddress returns an address of this host that no program uses.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // The server first fails its readiness check while it still serves. It then flushes its traces and exits with 0.
 func TestServe_ShutsDownGracefully(t *testing.T) {
 	if runtime.GOOS == "windows" {
@@ -238,7 +229,7 @@ func TestServe_ShutsDownGracefully(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	client := d.writeCertificate()
 	d.write("carol.token", "the-first-token-1")
-	d.write("pawl.yaml", baseConfig+"tls_client_ca: tls.crt\nmonitoring_listen: "+freeAddress(t)+"\n")
+	d.write("pawl.yaml", baseConfig+"tls_client_ca: tls.crt\nmonitoring_listen: "+porttest.Reserve(t)+"\n")
 	ready := func(want int) {
 		t.Helper()
 		c := command(t, d.dir, "check", "--ready", "--config", filepath.Join(d.dir, "pawl.yaml"))

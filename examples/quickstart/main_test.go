@@ -3,7 +3,6 @@ package main
 import (
 	"html"
 	"io"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // This test follows the page on a free port: request, approve in the console, retry, restart, and retry again.
@@ -26,8 +26,7 @@ func TestQuickstartStepsWork(t *testing.T) {
 		page, "```go\n"+program+"```") {
 		t.Fatal("the page's program differs from main.go")
 	}
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	address, dir := listener.Addr().String(), t.TempDir()
+	address, dir := porttest.Reserve(t), t.TempDir()
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)\n```").
 		FindAllStringSubmatch(strings.ReplaceAll(page, "127.0.0.1:8080", address), -1)
 	if len(blocks) != 6 {
@@ -42,7 +41,6 @@ func TestQuickstartStepsWork(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, source).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	_ = listener.Close()
 
 	logFile := must(os.Create(filepath.Join(dir, "log")))
 	defer logFile.Close()

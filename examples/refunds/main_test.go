@@ -19,6 +19,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -123,11 +124,7 @@ func TestDuplicateClicksRefundOnce(t *testing.T) {
 // The program runs as the guide says, and ends when it is interrupted.
 func TestProgramRunsAsDocumented(t *testing.T) {
 	needtest.Programs(t, "sh", "curl")
-	free, err := net.Listen("tcp", "localhost:0")
-	if err != nil || free.Close() != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
+	address := porttest.Reserve(t)
 	path := filepath.Join(t.TempDir(), "refunds.db")
 	guide, err := os.ReadFile("../../docs/guides/approvals.md")
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // dyingServer speaks HTTP/1. It responds to each request except the second, after which it closes the connection.
@@ -194,14 +196,13 @@ func TestOnceReportsNotSentOnlyWithoutConnection(t *testing.T) {
 
 // A server can act, and then redirect to an address that is down [C2].
 func TestOnceAfterARedirectDoesNotReportNotSent(t *testing.T) {
-	down := httptest.NewServer(nil)
-	down.Close()
+	downURL := "http://" + porttest.Reserve(t)
 	client := &http.Client{Transport: newOnce(nil)}
-	if _, err := client.Post(down.URL, "text/plain", strings.NewReader("book")); !errors.Is(err, errNotSent) {
+	if _, err := client.Post(downURL, "text/plain", strings.NewReader("book")); !errors.Is(err, errNotSent) {
 		t.Errorf("without a redirect: got %v", err)
 	}
 	for _, status := range []int{301, 302, 303, 307, 308} {
-		server := httptest.NewServer(http.RedirectHandler(down.URL, status))
+		server := httptest.NewServer(http.RedirectHandler(downURL, status))
 		_, err := client.Post(server.URL, "text/plain", strings.NewReader("book"))
 		server.Close()
 		if err == nil || errors.Is(err, errNotSent) {

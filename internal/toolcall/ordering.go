@@ -116,7 +116,8 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	}
 	if !j.wasReceivedHere() {
 		j.logAdoptionOnce.Do(func() {
-			h.options.Logger.Info("pawl: adopting a tool call that another process received", "operation", j.operationID)
+			h.options.Logger.Info("pawl: adopting a tool call that another process received",
+				"operation", j.operationID)
 		})
 	}
 	return true, nil

@@ -1,6 +1,8 @@
 // Starts Chromium, and has what the scripts do with it. browser_test.go runs the scripts.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -101,13 +103,28 @@ export function start(t, cwd, program, ...args) {
   return child;
 }
 
+// reserveAddress returns an address that no other test gets. It follows the protocol of internal/testkit/porttest.
+async function reserveAddress(t) {
+  for (let attempt = 1; ; attempt++) {
+    const port = 20000 + randomInt(10000);
+    const lock = createSocket("udp4").unref();
+    t.after(() => lock.close());
+    try {
+      await once(lock.bind(port, "127.0.0.1"), "listening");
+      const probe = createServer().listen(port, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+      return "127.0.0.1:" + port;
+    } catch (error) {
+      if (attempt === 100) throw error;
+    }
+  }
+}
+
 // front returns the origin at which browsers find a server. If NGINX is set, that is nginx with its default buffers.
 export async function front(t, origin) {
   if (!process.env.NGINX) return origin;
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const address = "127.0.0.1:" + probe.address().port;
-  await once(probe.close(), "close");
+  const address = await reserveAddress(t);
   const folder = resolve(mkdtempSync("nginx"));
   writeFileSync(folder + "/nginx.conf", `
     daemon off;

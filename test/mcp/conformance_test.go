@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -81,9 +82,7 @@ func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 
 // startSuiteServer starts the suite's server, and returns its URL.
 func (w *fixture) startSuiteServer(program, revision string) string {
-	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
-	address := l.Addr().String()
-	w.must(l.Close())
+	address := porttest.Reserve(w)
 	server := exec.CommandContext(w.Context(), program, "-http", address, fmt.Sprint("-stateless=", revision >= "2026"))
 	w.must(server.Start())
 	w.Cleanup(func() { _ = server.Wait() })

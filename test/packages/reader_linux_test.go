@@ -2,16 +2,16 @@ package packages
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // docRunner follows a page of the manual. It changes only the ports, so that pages can run at the same time.
@@ -80,12 +80,7 @@ func (r *docRunner) follow(text string) {
 
 func (r *docRunner) withPort(text string) string {
 	if r.port == "" {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			r.Fatal(err)
-		}
-		defer l.Close()
-		r.port = strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+		_, r.port, _ = strings.Cut(porttest.Reserve(r), ":")
 	}
 	return servicePort.ReplaceAllString(text, r.port)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // A shop is a running example, with its own Pawl server and billing provider.
@@ -35,7 +36,7 @@ type shop struct {
 
 func (r *harness) newShop(t *testing.T, e example) *shop {
 	s := &shop{T: t, tools: r.tools, example: e, server: r.productionServer(t), billing: &billing{}}
-	s.billing.listen(t, "127.0.0.1:0")
+	s.billing.listen(t, porttest.Reserve(t))
 	s.example.env = append(r.env(),
 		"PAWL_SERVER="+s.server.url(), "PAWL_TOKEN="+appToken, "BILLING_URL="+s.billing.URL, "PORT=0")
 	s.startApp()
@@ -53,11 +54,10 @@ func (r *harness) productionServer(t *testing.T) *server {
 	write("shop.token", appToken)
 	write("bob.token", adminToken)
 	write("carol.token", "carol-"+adminToken)
-	write("pawl.yaml", config+"listen: 127.0.0.1:0")
+	write("pawl.yaml", config+"listen: "+porttest.Reserve(t))
 	r.run(t, s.dir, nil, r.binary, "migrate", "--config", "pawl.yaml")
 	must.Succeed(t, s.start())
 	t.Cleanup(s.kill)
-	write("pawl.yaml", config+"listen: "+strings.TrimPrefix(s.url(), "http://"))
 	return s
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -63,10 +64,7 @@ func (r *run) addLibraries(program string, j job) {
 
 // addServer adds pawl serve, and an instance that performs operations for it.
 func (r *run) addServer(programs, store string) {
-	// No outgoing connection takes a port of this address during a restart.
-	free, err := net.Listen("tcp", "127.0.72.95:0")
-	must.Succeed(r, err)
-	must.Succeed(r, free.Close())
+	address := porttest.Reserve(r)
 	config := filepath.Join(r.TempDir(), "pawl.yaml")
 	must.Succeed(r, os.WriteFile(config, fmt.Appendf(nil, `
 store: %q
@@ -84,12 +82,12 @@ kinds:
   %[7]s: {call_timeout: %[5]v}
   %[9]s: {call_timeout: %[5]v}
   %[8]s: {call_timeout: %[5]v, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
-`, strings.Replace(store, ":"+password, "", 1), free.Addr(), sha256.Sum256([]byte(bearerToken)),
+`, strings.Replace(store, ":"+password, "", 1), address, sha256.Sum256([]byte(bearerToken)),
 		approvalKind, servedCallTimeout, noDedupKind, noFindKind, dedupKind, quotaKind, autoAmount, r.quota.limit),
 		0o600))
-	r.client = r.add(clientName, &job{Store: "http://" + free.Addr().String()}, filepath.Join(programs, "instance"))
+	r.client = r.add(clientName, &job{Store: "http://" + address}, filepath.Join(programs, "instance"))
 	server := r.add(serveName, nil, filepath.Join(programs, "pawl"), "serve", "--config", config)
-	server.address = free.Addr().String()
+	server.address = address
 }
 
 // lease returns the shortest lease of an instance. The client gets its leases from pawl serve.

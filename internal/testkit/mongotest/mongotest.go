@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +26,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
 // timeout limits each wait. It is generous, because only a failing test reaches it.
@@ -100,29 +100,17 @@ func (l Launcher) Connect(uri string) *mongo.Client {
 	return client
 }
 
-// freePort returns an unused port below the ephemeral range, so that no outgoing connection can take it while its
-// server restarts.
-func (l Launcher) freePort() (port string) {
-	l.Await("a port is free", func() error {
-		port = fmt.Sprint(10000 + rand.IntN(22000))
-		free, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err != nil {
-			return err
-		}
-		return free.Close()
-	})
-	return port
-}
-
 func (l Launcher) startServer(program string, args ...string) *Server {
-	program, port := filepath.Join(BinDir(l), program), l.freePort()
+	program = filepath.Join(BinDir(l), program)
+	address := porttest.Reserve(l)
+	_, port, _ := strings.Cut(address, ":")
 	var tempRoot string // Containers often have little shared memory.
 	if exec.Command("sh", "-c", `[ $(df --output=avail /dev/shm | tail -n 1) -gt 4000000 ]`).Run() == nil {
 		tempRoot = "/dev/shm"
 	}
 	dir, err := os.MkdirTemp(cmp.Or(l.Folder, tempRoot), "pawl-mongo-")
 	must.Succeed(l, err)
-	s := &Server{Address: "127.0.0.1:" + port, launcher: l, dir: dir, command: append([]string{
+	s := &Server{Address: address, launcher: l, dir: dir, command: append([]string{
 		program, "--bind_ip=127.0.0.1", "--port=" + port, "--nounixsocket", "--quiet", "--slowms=60000",
 		"--networkMessageCompressors=disabled",
 		"--setParameter=diagnosticDataCollectionEnabled=false",
