@@ -104,9 +104,10 @@ func ExampleExecuteTx() {
 	store, err := sqlitestore.Open(ctx, filepath.Join(dir, "shop.db"), nil)
 	check(err)
 	defer store.Close()
+	const accounts = `CREATE TABLE accounts (id TEXT PRIMARY KEY, balance NUMERIC);
+		INSERT INTO accounts VALUES ('A-1187', 0)`
 	check(store.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
-		_, err := tx.ExecContext(ctx, `CREATE TABLE accounts (id TEXT PRIMARY KEY, balance NUMERIC);
-			INSERT INTO accounts VALUES ('A-1187', 0)`)
+		_, err := tx.ExecContext(ctx, accounts)
 		return err
 	}))
 	gate, err := pawl.New(ctx, store, nil)
