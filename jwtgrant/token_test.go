@@ -63,17 +63,20 @@ func TestCase_CB9_InvalidHeader(t *testing.T) {
 	wantError(t, v, hs256+"."+encode(string(mac.Sum(nil))), driver.ErrInvalid)
 	wantError(t, v, encode(goodHeader().with(jsonFields{"alg": "none"}))+"."+encode(claims)+".", driver.ErrInvalid)
 	for name, changes := range map[string]jsonFields{
-		"alg none, but signed": {"alg": "none"},
-		"no alg":               {"alg": nil},
-		"typ of other JWTs":    {"typ": "JWT"},
-		"typ in capitals":      {"typ": "PAWL-GRANT+JWT"},
-		"no typ":               {"typ": nil},
-		"crit":                 {"crit": []string{"exp"}},
-		"crit and b64":         {"crit": []string{"b64"}, "b64": true},
-		"b64":                  {"b64": false},
-		"a key of its own":     {"jwk": publicKey("key-1")},
-		"a key's URL":          {"jku": otherIssuer},
-		"kid a number":         {"kid": 1},
+		"alg none, but signed":  {"alg": "none"},
+		"no alg":                {"alg": nil},
+		"typ of other JWTs":     {"typ": "JWT"},
+		"typ in capitals":       {"typ": "PAWL-GRANT+JWT"},
+		"no typ":                {"typ": nil},
+		"crit":                  {"crit": []string{"exp"}},
+		"crit and b64":          {"crit": []string{"b64"}, "b64": true},
+		"b64":                   {"b64": false},
+		"a key of its own":      {"jwk": publicKey("key-1")},
+		"a key's URL":           {"jku": otherIssuer},
+		"a certificate":         {"x5c": []string{"AAAA"}},
+		"a certificate's URL":   {"x5u": otherIssuer},
+		"a critical thumbprint": {"x5t": "AAAA", "crit": []string{"x5t"}},
+		"kid a number":          {"kid": 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantError(t, v, forge("key-1", goodHeader().with(changes), claims), driver.ErrInvalid)
@@ -85,6 +88,16 @@ func TestCase_CB9_InvalidHeader(t *testing.T) {
 	t.Run("algorithm of another key type", func(t *testing.T) {
 		wantError(t, v, forge("key-1", goodHeader().with(jsonFields{"alg": "ES256"}), claims), driver.ErrRefused)
 	})
+}
+
+func TestThumbprintsAreIgnored(t *testing.T) {
+	v, _ := newVerifier(t, publicKey("key-1"))
+	claims := goodClaims().with(nil)
+	header := goodHeader().with(jsonFields{"x5t": "not the key's", "x5t#S256": "neither"})
+	if _, err := v.Verify(t.Context(), forge("key-1", header, claims)); err != nil {
+		t.Error(err)
+	}
+	wantError(t, v, forge("key-2", header, claims), driver.ErrRefused)
 }
 
 func TestInvalidClaims(t *testing.T) {

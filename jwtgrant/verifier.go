@@ -2,6 +2,8 @@ package jwtgrant
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/audience"
@@ -57,6 +59,15 @@ func NewVerifier(realm string, own *Keys, others ...Issuer) (*Verifier, error) {
 			"a verifier needs the store's realm, and keys or at least one issuer")
 	}
 	return v, nil
+}
+
+// Issuers returns the sorted names of the other services whose grants the verifier accepts. A server uses them to find
+// an operation by the ID of such a grant.
+func (v *Verifier) Issuers() []string {
+	if v == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.sources)), func(name string) bool { return name == v.realm })
 }
 
 // Read returns a token's claims without verifying its signature, so the result is untrusted. It returns ErrInvalid for
