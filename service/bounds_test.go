@@ -118,6 +118,10 @@ func usualValue(schema any) any {
 		return someName
 	case "Under":
 		return object{"key": someName}
+	case "Grant":
+		return object{"grant": someName}
+	case "TaskOutcome", "ObservedOutcome", "ResolvedOutcome":
+		return object{"status": "failed"}
 	case "Kind":
 		return "credit.create"
 	case "TaskToken":
@@ -132,9 +136,6 @@ func usualValue(schema any) any {
 	}
 	if names, ok := s["enum"].([]any); ok {
 		return names[0]
-	}
-	if choices, ok := s["oneOf"].([]any); ok {
-		return usualValue(choices[0])
 	}
 	switch s["type"] {
 	case "object":
@@ -198,14 +199,14 @@ func statedValues(t *testing.T, fieldPath string, schema, usual any) (all []stat
 			for _, v := range statedValues(t, fieldPath+"[]", s["items"], usualValue(s["items"])) {
 				all = append(all, statedValue{v.what, []any{v.value}})
 			}
-		case "oneOf":
-			for i, choice := range s["oneOf"].([]any) {
-				all = append(all, statedValues(t, fmt.Sprint(fieldPath, "(", i, ")"), choice, usualValue(choice))...)
-			}
+		case "minProperties", "maxProperties": // the case below sends exactly one
 		case "properties":
 			for name, property := range s["properties"].(object) {
 				for _, v := range statedValues(t, fieldPath+"."+name, property, usualValue(property)) {
 					whole := maps.Clone(usual.(object))
+					if s["maxProperties"] != nil {
+						clear(whole)
+					}
 					whole[name] = v.value
 					all = append(all, statedValue{v.what, whole})
 				}

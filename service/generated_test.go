@@ -159,9 +159,6 @@ func (g *generator) value(schema any) any {
 	if names, ok := s["enum"].([]any); ok {
 		return pick(g, names...)
 	}
-	if choices, ok := s["oneOf"].([]any); ok {
-		return g.value(pick(g, choices...))
-	}
 	switch s["type"] {
 	case "object":
 		return g.object(s)
@@ -184,7 +181,12 @@ func (g *generator) object(s object) any {
 	properties, _ := s["properties"].(object)
 	required, _ := s["required"].([]any)
 	o := object{}
-	for _, name := range slices.Sorted(maps.Keys(properties)) {
+	names := slices.Sorted(maps.Keys(properties))
+	if s["maxProperties"] != nil && !g.oneIn(50) { // exactly one field
+		name := pick(g, names...)
+		return object{name: g.value(properties[name])}
+	}
+	for _, name := range names {
 		needed := slices.Contains(required, any(name)) || name == "caller" || name == "intent"
 		if needed && !g.oneIn(50) || !needed && g.oneIn(4) {
 			o[name] = g.value(properties[name])

@@ -1,12 +1,17 @@
 package released
 
 import (
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"go.yaml.in/yaml/v4"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
@@ -94,7 +99,68 @@ func toV01OpenAPI(t *testing.T, file string) string {
 	})
 	document = regexp.MustCompile(`type: string\n +enum:(\n +- /problems/)`).ReplaceAllString(document, "oneOf:$1")
 	document = regexp.MustCompile(`(?m)^( +- )(/problems/\S+)$`).ReplaceAllString(document, "${1}const: $2")
-	return write(t, t.TempDir(), "openapi.yaml", document)
+	var root map[string]any
+	must.Succeed(t, yaml.Unmarshal([]byte(document), &root))
+	dropEnumTypes(root)
+	schemas := root["components"].(map[string]any)["schemas"].(map[string]any)
+	for _, name := range []string{"Grant", "Under"} {
+		flattenUnion(schemas, schemas[name].(map[string]any))
+	}
+	for _, name := range []string{"TaskReport", "Observation", "Resolution"} {
+		properties := schemas[name].(map[string]any)["properties"].(map[string]any)
+		flattenUnion(schemas, properties["outcome"].(map[string]any))
+	}
+	return write(t, t.TempDir(), "openapi.yaml", string(must.Value(yaml.Marshal(root))))
+}
+
+// dropEnumTypes removes the type of each enum, which its values imply. Versions up to 1.1 omit it from some.
+func dropEnumTypes(node any) {
+	switch node := node.(type) {
+	case map[string]any:
+		if node["enum"] != nil {
+			delete(node, "type")
+		}
+		for _, child := range node {
+			dropEnumTypes(child)
+		}
+	case []any:
+		for _, child := range node {
+			dropEnumTypes(child)
+		}
+	}
+}
+
+// flattenUnion rewrites a oneOf of objects, as versions up to 1.1 have, to the one object that allows all their
+// fields. It also removes the limit on the number of fields, which replaces such a union's required fields.
+func flattenUnion(schemas, union map[string]any) {
+	delete(union, "minProperties")
+	delete(union, "maxProperties")
+	choices, isUnion := union["oneOf"].([]any)
+	if !isUnion {
+		return
+	}
+	properties := map[string]any{}
+	var statuses []any
+	for _, item := range choices {
+		choice := item.(map[string]any)
+		if ref, ok := choice["$ref"].(string); ok {
+			choice = schemas[path.Base(ref)].(map[string]any)
+		}
+		maps.Copy(properties, choice["properties"].(map[string]any))
+		if status, ok := properties["status"].(map[string]any); ok {
+			names, isList := status["enum"].([]any)
+			if !isList {
+				names = []any{status["const"]}
+			}
+			statuses = append(statuses, names...)
+		}
+	}
+	delete(union, "oneOf")
+	maps.Copy(union, map[string]any{"type": "object", "additionalProperties": false, "properties": properties})
+	if statuses != nil {
+		properties["status"] = map[string]any{"enum": statuses}
+		union["required"] = []any{"status"}
+	}
 }
 
 // buildTool builds a tool of tools/api/go.mod, and returns its path.

@@ -41,7 +41,7 @@ func TestOpenAPISuitsClientGenerators(t *testing.T) {
 		case at(`^#/paths/[^/]+/(get|put|post|delete|patch)$`):
 			needs("summary", `\w`)
 			needs("operationId", `^\w+$`)
-		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) &&
+		case at(`^#/components/(schemas|responses|parameters|headers)/[^/]+$`) && object["deprecated"] == nil &&
 			!regexp.MustCompile(pointer+`\b`).Match(text):
 			t.Errorf("%s is unused", pointer)
 		}
@@ -49,10 +49,16 @@ func TestOpenAPISuitsClientGenerators(t *testing.T) {
 		if object["allOf"] != nil {
 			t.Errorf("%s has allOf, which generators of clients can't read; use a plain $ref", pointer)
 		}
-		if at(`/oneOf/\d+$`) && object["const"] != nil {
-			t.Errorf("%s is a constant in oneOf, which generators of clients can't read; use an enum", pointer)
+		// NSwag generates code that doesn't compile for a union, and reads x-enumDescriptions as a list.
+		for _, keyword := range []string{"oneOf", "anyOf", "x-enumDescriptions"} {
+			if object[keyword] != nil {
+				t.Errorf("%s has %s, which generators of clients can't read; use a flat schema", pointer, keyword)
+			}
 		}
 		choices, _ := object["enum"].([]any)
+		if choices != nil && object["type"] == nil {
+			t.Errorf("%s is an enum without a type, whose values NSwag reads and writes as numbers", pointer)
+		}
 		examples, _ := object["examples"].([]any)
 		for _, value := range append(choices, examples...) {
 			if err := schemas.MustCompile("openapi" + pointer).Validate(value); err != nil {
