@@ -10,8 +10,18 @@ import (
 )
 
 // Find returns the operation that used a grant, whoever its caller is. It requires the operate or audit permission.
+//
+// If no operation used the store's own grant, g.ID can be the ID of a grant from another issuer that the server
+// accepts. If several of those have used the ID, the error is ErrInvalid, and lists the operations.
 func (c *Client) Find(ctx context.Context, g pawl.Grant) (admin.Operation, error) {
-	op, err := c.server.Find(ctx, g.Tenant, g.ID)
+	uses, err := c.server.FindByGrant(ctx, g.Tenant, g.ID)
+	if err != nil {
+		return admin.Operation{}, err
+	}
+	if uses.HasOwn() {
+		return uses.Operations[0].ToPublic(), nil
+	}
+	op, err := uses.Only(g.ID)
 	return op.ToPublic(), err
 }
 

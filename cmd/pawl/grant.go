@@ -59,29 +59,6 @@ func (c *issueCommand) Run(ctx context.Context) error {
 	})
 }
 
-type revokeCommand struct {
-	backendFlags
-	actorFlags
-	ID     string `arg:"" help:"The grant ID, such as ticket-42."`
-	Tenant string `help:"The grant's tenant."`
-	Reason string `required:"" aliases:"why" help:"The reason, which is recorded."`
-}
-
-// Run revokes the grant. It returns an error if the grant was already used.
-func (c *revokeCommand) Run(ctx context.Context) error {
-	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {
-		err := b.Revoke(ctx, api.Revocation{
-			Under:  api.Under{"grant": c.ID},
-			Reason: c.Reason,
-			From:   api.FromCaller(pawl.Caller{Principal: c.By, Tenant: c.Tenant}),
-		})
-		if err == nil {
-			display.Printf("The grant %q is revoked: nothing ran under it, and nothing will.\n", c.ID)
-		}
-		return err
-	})
-}
-
 type grantsCommand struct {
 	backendFlags
 	outputFlags

@@ -67,6 +67,7 @@ type Gates struct {
 	gate     *core.Gate
 	taskGate *core.Gate // for operations that external workers perform; it has no handlers
 	signer   driver.Signer
+	issuers  []string     // the other services whose grants are accepted
 	desk     *desk.Desk   // the approvals API; can be nil
 	log      *slog.Logger // nil means slog.Default
 }
@@ -83,6 +84,9 @@ func New(
 	}
 	g := Gates{
 		store: gate.Store(), gate: core.Unwrap(gate), taskGate: core.Unwrap(tasks), signer: signer, log: c.Logger,
+	}
+	if verifier, ok := c.Verifier.(issuerLister); ok {
+		g.issuers = verifier.Issuers()
 	}
 	g.taskGate.Join(g.gate)
 	g.taskGate.DisableTasks(g.gate.KindsWithoutTasks())

@@ -40,16 +40,6 @@ func (s *Session) WithAmount(o api.OperatorOperation) api.OperatorOperation {
 	return o
 }
 
-// Find returns the operation that used a grant issued by this store. It requires Audit.
-func (s *Session) Find(ctx context.Context, tenant, grant string) (api.OperatorOperation, error) {
-	o, err := s.findOperationByGrant(ctx, tenant, grant)
-	if err != nil {
-		return api.OperatorOperation{}, err
-	}
-	op, _, err := admin.History(ctx, s.gates.store, o.ID.String())
-	return api.ViewForOperator(op), err
-}
-
 // History returns an operation and its events. It requires Audit.
 func (s *Session) History(ctx context.Context, operationID string) (api.History, error) {
 	if _, err := s.findOperation(ctx, Audit, operationID); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -70,32 +71,22 @@ func (c *coverage) addCurrentRetentions(ctx context.Context, store driver.Store,
 
 // addEarlierChanges reads the audit log back to c.from. An older change can't have deleted a newer row.
 func (c *coverage) addEarlierChanges(ctx context.Context, store driver.Store) error {
-	log, err := rules.AdminLogOf(store)
-	if err != nil {
-		return err
-	}
 	read := 0
-	for filter := (driver.AdminFilter{Limit: 250}); ; {
-		page, err := log.AdminLog(ctx, filter)
+	for e, err := range core.AuditLogEntries(ctx, store) {
 		if err != nil {
 			return err
 		}
-		for _, e := range page.Items {
-			read++
-			switch {
-			// Grants are invalidated after a restore, which loses an unknown period before it.
-			case e.At.Before(c.from), e.Type == rules.AdminInvalidate, read == maxCoverageEntries:
-				c.mayLackRowsBefore(e.At)
-				return nil
-			case e.Type == rules.AdminTimings:
-				if kind, retention, ok := rules.FormerRetention(e); ok {
-					c.addRetention(kind, retention, e.At)
-				}
+		read++
+		switch {
+		// Grants are invalidated after a restore, which loses an unknown period before it.
+		case e.At.Before(c.from), e.Type == rules.AdminInvalidate, read == maxCoverageEntries:
+			c.mayLackRowsBefore(e.At)
+			return nil
+		case e.Type == rules.AdminTimings:
+			if kind, retention, ok := rules.FormerRetention(e); ok {
+				c.addRetention(kind, retention, e.At)
 			}
 		}
-		if page.Next == "" {
-			return nil
-		}
-		filter.Cursor = page.Next
 	}
+	return nil
 }

@@ -20,8 +20,10 @@ import (
 type DirectOptions struct {
 	User        string // recorded as the actor, unless a call names another user
 	Policy      Policy
-	Signer      driver.Signer // used when a call requests a signed grant
-	CallTimeout time.Duration // how long an action can take; the default is the store's
+	Signer      driver.Signer   // used when a call requests a signed grant
+	Verifier    driver.Verifier // used when a call has a signed grant
+	Issuers     []string        // the other services whose grants a lookup by ID covers
+	CallTimeout time.Duration   // how long an action can take; the default is the store's
 }
 
 // Direct returns a session for a user who opened the store, and so can already read and write all of it. The session
@@ -33,12 +35,15 @@ type DirectOptions struct {
 func Direct(ctx context.Context, store driver.Store, o DirectOptions) *Session {
 	s := &Session{
 		Audience:   audience.Of(ctx),
-		gates:      Gates{store: store, signer: o.Signer},
+		gates:      Gates{store: store, signer: o.Signer, issuers: o.Issuers},
 		credential: Credential{Caller: driver.Caller{Principal: o.User}},
 		direct:     true,
 		hasRules:   len(o.Policy.Rules) > 0,
 	}
-	config := core.Config{Passive: true, Quiet: true, StrictNames: o.Policy.StrictNames, CallTimeout: o.CallTimeout}
+	config := core.Config{
+		Passive: true, Quiet: true, StrictNames: o.Policy.StrictNames,
+		CallTimeout: o.CallTimeout, Verifier: o.Verifier,
+	}
 	gate, err := core.New(ctx, store, config, nil)
 	if err != nil {
 		s.gateErr = err
@@ -121,7 +126,7 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 		return new(api.Caller(known.Grant.For)), nil
 	}
 	return nil, rules.Refused(rules.ReasonGrant,
-		"there is no grant %s in this store; check the ID, and add --tenant if the grant has one",
+		"this store has no grant %s of its own; check the ID, and add --tenant if the grant has one",
 		rules.QuoteWithHint(grant))
 }
 

@@ -21,14 +21,14 @@ func (s *Session) Execute(ctx context.Context, body api.Request) (api.Operation,
 }
 
 // Status returns the operation for a grant or key, without starting one. It requires Execute. A nil error means that
-// the operation exists, not that it succeeded.
+// the operation exists, not that it succeeded. Without an intent, a grant ID can also be another issuer's.
 func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, error) {
-	if grant, ok := body.Under["grant"]; ok && s.direct {
-		op, err := s.findOperationByGrant(ctx, cmp.Or(body.Caller, &api.Caller{}).Tenant, grant)
-		if err != nil {
-			return api.Operation{}, err
-		}
-		return viewIfCallerMatches(op, body.Caller)
+	grant, hasGrantID := body.Under["grant"]
+	if body.Intent != nil { // it is about to use the grant, and only this store's grants can be used by their ID
+		s = s.withoutOtherIssuers()
+	}
+	if hasGrantID && s.direct {
+		return s.directStatus(ctx, grant, body.Caller)
 	}
 	r, err := s.parseRequest(body)
 	if err != nil {
@@ -37,6 +37,9 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 	op, err := viewOperation(s.gates.gate.Status(ctx, r))
 	if op.ID != "" {
 		return op, nil
+	}
+	if hasGrantID && len(s.gates.issuers) > 0 && driver.ClassOf(err) == driver.ErrNotFound {
+		return s.externalStatus(ctx, grant, r.Caller, err)
 	}
 	return op, err
 }

@@ -3,9 +3,11 @@ package core
 import (
 	"cmp"
 	"context"
+	"iter"
 	"sync"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file supports lists whose filter has no index. If the store applied such a filter, one statement could read the
@@ -64,4 +66,27 @@ func FindAll(ctx context.Context, store driver.Store, ids []driver.OperationID) 
 		return nil, err
 	}
 	return found, nil
+}
+
+// AuditLogEntries returns the entries of a store's audit log, newest first. An error ends the sequence.
+func AuditLogEntries(ctx context.Context, store driver.Store) iter.Seq2[driver.AdminEntry, error] {
+	return func(yield func(driver.AdminEntry, error) bool) {
+		log, err := rules.AdminLogOf(store)
+		for filter := (driver.AdminFilter{Limit: 250}); err == nil; {
+			var page driver.Page[driver.AdminEntry]
+			if page, err = log.AdminLog(ctx, filter); err != nil {
+				break
+			}
+			for _, e := range page.Items {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			if page.Next == "" {
+				return
+			}
+			filter.Cursor = page.Next
+		}
+		yield(driver.AdminEntry{}, err)
+	}
 }

@@ -21,6 +21,7 @@ const (
 	ReasonLifetime       = "lifetime_too_long"
 	ReasonRevoked        = "revoked"
 	ReasonUsed           = "used"
+	ReasonTooOld         = "too_old"
 	ReasonSessionChanged = "session_changed"
 	ReasonKind           = "unknown_kind"
 	ReasonPrecheck       = "precheck"

@@ -53,10 +53,13 @@ func Check(ctx context.Context, c config.Config) (report Report, err error) {
 	return report, err
 }
 
+// unknownRealm stands for the realm of a store that doesn't exist yet, or can't be read.
+const unknownRealm = "REALM"
+
 // withMemoryStore calls do with an empty in-memory store, so that an operator can check a configuration before the real
 // store exists.
 func withMemoryStore(do func(driver.Store) error) error {
-	s, err := memstore.New(nil)
+	s, err := memstore.New(&memstore.Options{Realm: unknownRealm})
 	if err != nil {
 		return err
 	}
