@@ -20,7 +20,7 @@ class Reused(PawlError):
 
 
 class NotAllowed(PawlError):
-    """The token or the server's rules don't allow the call. The message says what is missing."""
+    """The token, the grant, or the server's rules don't allow the call. The message says what is missing."""
 
 
 class Misconfigured(PawlError):
@@ -105,6 +105,7 @@ class Problem(Exception):
             "not-found": Invalid,
             "key-reused": Reused,
             "refused": NotAllowed,
+            "expired": NotAllowed,
             "misconfigured": Misconfigured,
         }
         return classes.get(self.type, PawlError)(str(self))

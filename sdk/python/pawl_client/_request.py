@@ -1,9 +1,9 @@
-"""The protocol behind Action.ask, once, status, and withdraw."""
+"""The protocol behind Action.ask, once, execute, status, and withdraw."""
 
 import contextlib
 import secrets
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from . import _result
@@ -25,8 +25,25 @@ MAX_ADMISSION_DELAY = 31  # how late an unconfirmed admission can still arrive; 
 CALL_WINDOW = 600  # how long after admission a provider call may start; the server's default
 
 
+@dataclass(frozen=True, repr=False)
+class Token:
+    """A signed grant, which identifies a request instead of an ID."""
+
+    text: str
+
+
+def identify_grant(token: str | None, grant: str | None) -> str | Token:
+    """Returns what identifies the request of an execute with these arguments."""
+    if token is None and grant is not None:
+        _check_name("grant=", grant)
+        return grant
+    if grant is None and isinstance(token, str) and token:
+        return Token(token)
+    raise Invalid("pass either token=, a signed grant as a string, or grant=, the ID of a grant that the server issued")
+
+
 class Request:
-    """One call of ask, once, status, or withdraw.
+    """One call of ask, once, execute, status, or withdraw.
 
     To run an action, the request first has the server create its operation, which uses up the grant (the approval) or
     the idempotency key. This step, called admission, succeeds only once. It returns a task, which an Owner runs.
@@ -36,9 +53,10 @@ class Request:
     """
 
     def __init__(
-        self, caller: Caller, handler: Handler, id: str, user: str | None, tenant: str | None, wait: float = 0
+        self, caller: Caller, handler: Handler, id: str | Token, user: str | None, tenant: str | None, wait: float = 0
     ) -> None:
-        _check_name("id", id)
+        if not isinstance(id, Token):
+            _check_name("id", id)
         self._identity: JSON = {}
         self._headers: dict[str, str] = {}
         if user is not None:
@@ -57,7 +75,8 @@ class Request:
         self._session = caller.session
         self._server = caller.session.server
         self._handler = handler
-        self._id = id
+        self._id = "" if isinstance(id, Token) else id  # the client doesn't read a token's claims
+        self._grant = {"token": id.text} if isinstance(id, Token) else {"grant": id}
         self._wait = wait
         self._stopwatch = Stopwatch()
         self._responded = False
@@ -105,22 +124,34 @@ class Request:
             review = review or self._server.get_optional(self._review_path(), is_review, self._headers)
             self._approval = _result.from_review(review, None)
         # Including the intent saves the server from reading it from the grant.
-        self._execute({"under": {"grant": self._id}, "intent": intent, **self._identity})
+        try:
+            self._run({"under": self._grant, "intent": intent, **self._identity})
+        except Problem as problem:
+            if problem.type != "expired":
+                raise
+            # The next ask either ends the request permanently or finds its operation.
+            operation_id = self._approval.operation_id if self._approval else None
+            self._deliver(Completion(_result.waiting("expired", "the approval has just expired", operation_id)))
 
     def once(self, details: JSON) -> None:
         intent = {"kind": self._handler.kind, "details": details}
         warn_of_mismatches(self._server, self._handler)
-        self._execute({"under": {"key": self._id}, "intent": intent, **self._identity})
+        self._run({"under": {"key": self._id}, "intent": intent, **self._identity})
+
+    def execute(self, details: JSON) -> None:
+        intent = {"kind": self._handler.kind, "details": details}
+        warn_of_mismatches(self._server, self._handler)
+        self._run({"under": self._grant, "intent": intent, **self._identity})
 
     def status(self) -> None:
         review = self._fetch(self._review_path(), is_review, None)
         if review is not None:
             result = _result.from_review(review, self._server.address.link(review))
             return self._deliver(Completion(self._await_outcome(result, "approvals")))
-        operation = self._fetch("/v1/status", is_operation, {"under": {"key": self._id}, **self._identity})
-        if operation is None:
-            return self._deliver(Completion(None))
-        self._respond(operation)
+        for under in ({"key": self._id}, self._grant):
+            if operation := self._fetch("/v1/status", is_operation, {"under": under, **self._identity}):
+                return self._respond(operation)
+        self._deliver(Completion(None))
 
     def withdraw(self, why: str) -> None:
         if self._fetch(self._review_path(), is_review, None) is None:
@@ -140,7 +171,7 @@ class Request:
         """Returns the result for a request that has ended. Only the request itself shows how, and who ended it."""
         result = _result.refused("expired" if problem.type == "expired" else "revoked", str(problem))
         with contextlib.suppress(Problem):
-            review = self._fetch(self._review_path(), is_review, None)
+            review = self._fetch(self._review_path(), is_review, None) if self._id else None
             if review and (ended := _result.from_review(review, None)).status == "refused":
                 return replace(ended, text=result.text)
         return result
@@ -163,7 +194,7 @@ class Request:
             return None
         return found if found["kind"] == self._handler.kind else None
 
-    def _execute(self, request: JSON) -> None:
+    def _run(self, request: JSON) -> None:
         if self._caller.stopped_waiting:
             return
         # start requests the call permit (the record that a provider call may be sent) along with the admission. An
@@ -178,14 +209,9 @@ class Request:
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
                 return self._deliver(Completion(self._explain_refusal(problem)))
-            # The next ask either ends the request permanently or finds its operation.
-            if problem.type == "expired":
-                operation_id = self._approval.operation_id if self._approval else None
-                expired = _result.waiting("expired", "the approval has just expired", operation_id)
-                return self._deliver(Completion(expired))
             raise
         while response:
-            task = Task(response.body["operation"], response.body["task"], response.stopwatch, self._id)
+            task = Task(response.body["operation"], response.body["task"], response.stopwatch, self._id or None)
             owner = Owner(self._caller, self._handler, task, start, self._respond)
             self._respond(owner.run(self))
             response = self._reacquire(request) if owner.released_task else None

@@ -51,6 +51,28 @@ if TYPE_CHECKING:
             self, id: str, details: Details, *, user: str | None = None, tenant: str | None = None, wait: float = 0
         ) -> IsDone[Value] | NotDone[Value]: ...
 
+        def execute(
+            self,
+            details: Details,
+            *,
+            token: str | None = None,
+            grant: str | None = None,
+            user: str | None = None,
+            tenant: str | None = None,
+            wait: float = 0,
+        ) -> IsDone[Value] | NotDone[Value]: ...
+
+        async def execute_async(
+            self,
+            details: Details,
+            *,
+            token: str | None = None,
+            grant: str | None = None,
+            user: str | None = None,
+            tenant: str | None = None,
+            wait: float = 0,
+        ) -> IsDone[Value] | NotDone[Value]: ...
+
         def status(
             self, id: str, *, user: str | None = None, tenant: str | None = None, wait: float = 0
         ) -> IsDone[Value] | NotDone[Value] | None: ...

@@ -23,7 +23,7 @@ export class Reused extends PawlError {
   override name = "Reused";
 }
 
-/** The token or the server's rules don't allow the call. The message says what is missing. */
+/** The token, the grant, or the server's rules don't allow the call. The message says what is missing. */
 export class NotAllowed extends PawlError {
   override name = "NotAllowed";
 }
@@ -123,7 +123,7 @@ export function toPublicError(error: unknown): unknown {
   if (error.isTemporary) return new Unavailable(error.message);
   if (error.is("invalid", "not-found")) return new Invalid(error.message);
   if (error.is("key-reused")) return new Reused(error.message);
-  if (error.is("refused")) return new NotAllowed(error.message);
+  if (error.is("refused", "expired")) return new NotAllowed(error.message);
   if (error.is("misconfigured")) return new Misconfigured(error.message);
   return new PawlError(error.message);
 }

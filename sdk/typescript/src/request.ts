@@ -1,4 +1,4 @@
-// The protocol behind Action.ask, once, status, and withdraw.
+// The protocol behind Action.ask, once, execute, status, and withdraw.
 
 import { crypto } from "./builtins.js";
 import { Backoff, Stopwatch } from "./clock.js";
@@ -41,8 +41,13 @@ export interface RequestOptions {
   signal?: AbortSignal;
 }
 
+/** A signed grant, which identifies a request instead of an ID. */
+export class Token {
+  constructor(readonly text: string) {}
+}
+
 /**
- * One call of ask, once, status, or withdraw.
+ * One call of ask, once, execute, status, or withdraw.
  *
  * To run an action, the request first has the server create its operation, which uses up the grant (the approval) or
  * the idempotency key. This step, called admission, succeeds only once. It returns a task, which an Owner runs.
@@ -53,7 +58,8 @@ export interface RequestOptions {
 export class Request {
   readonly #session: Session;
   readonly #kind: Kind;
-  readonly #id: string;
+  readonly #id: string; // empty for a token, whose claims the client doesn't read
+  readonly #grant: { token: string } | { grant: string };
   readonly #caller: { principal: string; tenant?: string } | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #waitMs: number;
@@ -67,8 +73,8 @@ export class Request {
   // Whether the server has the approval request or its operation. If so, the action may run despite a later error.
   #existsOnServer = false;
 
-  constructor(session: Session, kind: Kind, id: string, { user, tenant, waitMs = 0, signal }: RequestOptions) {
-    checkName("id", id);
+  constructor(session: Session, kind: Kind, id: string | Token, { user, tenant, waitMs = 0, signal }: RequestOptions) {
+    if (!(id instanceof Token)) checkName("id", id);
     if (user !== undefined && user !== null) {
       checkName("user", user);
       this.#caller = { principal: user, tenant };
@@ -81,7 +87,8 @@ export class Request {
     signal?.throwIfAborted();
     this.#session = session;
     this.#kind = kind;
-    this.#id = id;
+    this.#id = id instanceof Token ? "" : id;
+    this.#grant = id instanceof Token ? { token: id.text } : { grant: id };
     this.#signal = signal;
     this.#waitMs = waitMs;
   }
@@ -142,13 +149,25 @@ export class Request {
       .catch(() => undefined);
     this.#approval = review && fromReview(review, server.url);
     // Including the intent saves the server from reading it from the grant.
-    await this.#execute({ under: { grant: this.#id }, intent: submission.intent, caller: this.#caller });
+    try {
+      await this.#runAction({ under: this.#grant, intent: submission.intent, caller: this.#caller });
+    } catch (error) {
+      if (!asProblem(error).is("expired")) throw error;
+      // The next ask either ends the request permanently or finds its operation.
+      this.#resolve(waiting("expired", "the approval has just expired", this.#approval?.operationId));
+    }
   }
 
   async once(details: Details): Promise<void> {
     await warnOfMismatches(this.#session, this.#kind);
     const intent = { kind: this.#kind.name, details };
-    return this.#execute({ under: { key: this.#id }, intent, caller: this.#caller });
+    return this.#runAction({ under: { key: this.#id }, intent, caller: this.#caller });
+  }
+
+  async execute(details: Details): Promise<void> {
+    await warnOfMismatches(this.#session, this.#kind);
+    const intent = { kind: this.#kind.name, details };
+    return this.#runAction({ under: this.#grant, intent, caller: this.#caller });
   }
 
   async status(): Promise<void> {
@@ -157,10 +176,11 @@ export class Request {
       const read = (body: Review) => fromReview(body, this.#session.server.url);
       return this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
     }
-    const request = { under: { key: this.#id }, caller: this.#caller };
-    const operation = await this.#fetch<Operation>("/v1/status", isOperation, request);
-    if (operation) this.#respond(operation);
-    else this.#resolve(undefined);
+    for (const under of [{ key: this.#id }, this.#grant]) {
+      const operation = await this.#fetch<Operation>("/v1/status", isOperation, { under, caller: this.#caller });
+      if (operation) return this.#respond(operation);
+    }
+    this.#resolve(undefined);
   }
 
   async withdraw(why: string | undefined): Promise<void> {
@@ -182,7 +202,7 @@ export class Request {
   /** Returns the result for a request that has ended. Only the request itself shows how, and who ended it. */
   async #explainRefusal(problem: Problem): Promise<Result> {
     const result = refused(problem.is("expired") ? "expired" : "revoked", problem.message);
-    const review = await this.#fetchReview().catch(() => undefined);
+    const review = this.#id ? await this.#fetchReview().catch(() => undefined) : undefined;
     const ended = review && fromReview(review, this.#session.server.url);
     return ended?.status === "refused" ? { ...ended, text: result.text } : result;
   }
@@ -216,7 +236,7 @@ export class Request {
     return headers;
   }
 
-  async #execute(request: object): Promise<void> {
+  async #runAction(request: object): Promise<void> {
     if (this.#stoppedWaiting) return;
     // start requests the call permit (the record that a provider call may be sent) along with the admission. An older
     // server can't resend a task whose response was lost, so that permit would leave the outcome unknown. An action
@@ -230,14 +250,10 @@ export class Request {
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
       if (problem.reason === "revoked") return this.#resolve(await this.#explainRefusal(problem));
-      // The next ask either ends the request permanently or finds its operation.
-      if (problem.is("expired")) {
-        return this.#resolve(waiting("expired", "the approval has just expired", this.#approval?.operationId));
-      }
       throw problem;
     }
     while (response) {
-      const task = new Task(response.body, response.stopwatch, this.#id);
+      const task = new Task(response.body, response.stopwatch, this.#id || undefined);
       const owner = new Owner(this.#session, this.#kind, task, start, (operation) => this.#respond(operation));
       this.#respond(await owner.run(this));
       response = owner.releasedTask ? await this.#reacquire(request) : undefined;
