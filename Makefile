@@ -195,6 +195,7 @@ long-databases:
 	$(TEST) -timeout 60m -p 3 $(LONG_DATABASE_PACKAGES)
 
 long-packages:
+	if command -v micromamba >/dev/null; then test/sdk/dotnet/setup; fi
 	$(TEST) -timeout 60m -p 3 $(LONG_PACKAGES)
 
 long-large-inputs:

@@ -57,7 +57,7 @@ func main() {
 	alice := pawl.Caller{Principal: "alice"} // in production, the signed-in user
 	used := pawl.Request{Under: pawl.Token(approvals.sign("ticket-42", "alice", "250.00")), Caller: alice}
 	fmt.Println("A executes ticket-42:", describe(a.gate.Execute(ctx, used)))
-	fmt.Println("B gets a replay of ticket-42:", describe(b.gate.Execute(ctx, used)))
+	fmt.Println("B gets a replay of ticket-42:", describeReplay(b.gate.Execute(ctx, used)))
 
 	stolen := pawl.Request{Under: used.Under, Caller: pawl.Caller{Principal: "mallory"}}
 	fmt.Println("B gets ticket-42 from another user:", describe(b.gate.Execute(ctx, stolen)))
@@ -72,7 +72,7 @@ func main() {
 	a = startInstance(ctx, storePath, publicKeysPath)
 	defer a.stop()
 	fmt.Println("A and B stop, and A restarts")
-	fmt.Println("A gets a replay of ticket-42:", describe(a.gate.Execute(ctx, used)))
+	fmt.Println("A gets a replay of ticket-42:", describeReplay(a.gate.Execute(ctx, used)))
 
 	// Status never starts an action.
 	fmt.Println("A reads the status of ticket-42:", describe(a.gate.Status(ctx, used)))
@@ -110,6 +110,14 @@ func describe(op pawl.Operation, err error) string {
 	default:
 		return fmt.Sprintf("error (%v)", err)
 	}
+}
+
+// describeReplay formats the result of a repeated call, which returns what the first one recorded.
+func describeReplay(op pawl.Operation, err error) string {
+	if err != nil {
+		return describe(op, err)
+	}
+	return "nothing ran, and the recorded result is " + op.Result
 }
 
 func check(err error) {

@@ -22,12 +22,13 @@ type command struct {
 	Find       bool     `json:"find"`
 	Idempotent bool     `json:"idempotent"`
 
-	Kind    string  `json:"kind,omitempty"`
-	ID      string  `json:"id,omitempty"`
-	Details details `json:"details,omitzero"`
-	User    string  `json:"user,omitempty"`
-	Tenant  string  `json:"tenant,omitempty"`
-	Wait    int     `json:"wait,omitzero"` // in seconds
+	Kind        string  `json:"kind,omitempty"`
+	ID          string  `json:"id,omitempty"`
+	SignedGrant string  `json:"signed_grant,omitempty"` // for execute, instead of ID
+	Details     details `json:"details,omitzero"`
+	User        string  `json:"user,omitempty"`
+	Tenant      string  `json:"tenant,omitempty"`
+	Wait        int     `json:"wait,omitzero"` // in seconds
 
 	Reply  int    `json:"reply,omitzero"` // the number of a call
 	Value  any    `json:"value,omitzero"`

@@ -93,6 +93,9 @@ def begin(command: Message) -> Any:
     options = {"user": command["user"], "tenant": command.get("tenant")}
     if "wait" in command:
         options["wait"] = command["wait"]
+    if do == "execute":
+        grant = {"token": command["signed_grant"]} if "signed_grant" in command else {"grant": command["id"]}
+        return getattr(actions[name, command["kind"]], method)(command["details"], **grant, **options)
     details = [command["details"]] if do in ("ask", "once") else []
     return getattr(actions[name, command["kind"]], method)(command["id"], *details, **options)
 

@@ -1,0 +1,95 @@
+package sdk
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/granttest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+	"github.com/pawl-go/pawl/internal/testkit/servetest"
+)
+
+// guideBlock returns the first block in the guide to signed grants that contains text.
+func guideBlock(t *testing.T, text string) string {
+	t.Helper()
+	page := read(t, "../../docs/guides/signed-grants.md")
+	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(page, -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("the guide has no block with %q", text)
+	return ""
+}
+
+func TestSignedGrantsGuide(t *testing.T) {
+	t.Parallel()
+	s := requireTools(t)
+	binary := releasedtest.BuildCurrent(t)
+	for name, application := range map[string]string{
+		pythonSync: s.python + " credit.py",
+		typescript: "node credit.mjs",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s.followSignedGrantsGuide(t, binary, application)
+		})
+	}
+}
+
+func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string) {
+	dir := s.newProject(t)
+	s.linkModules(t, dir, "jose", "@types", "zod")
+	for name, text := range map[string]string{
+		"keys.mjs": "generateKeyPair", "pawl.yaml": "grant_issuers", "sign.mjs": "SignJWT",
+		"credit.py": "@pawl.action", "credit.mts": "new Pawl()",
+	} {
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte(guideBlock(t, text)), 0o600))
+	}
+	s.run(t, dir, nil, filepath.Join(s.nodeModules, ".bin/tsc"),
+		"--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "credit.mts")
+	env := []string{"PATH=" + filepath.Dir(binary) + ":" + filepath.Dir(s.node) + ":/usr/bin:/bin"}
+	shell := func(script string) string { return s.run(t, dir, env, "sh", "-ec", script) }
+
+	realm := shell(guideBlock(t, "node keys.mjs") + "{\n" + guideBlock(t, "pawl migrate") + "} >log 2>&1; echo $REALM")
+	env = append(env, "REALM="+strings.TrimSpace(realm))
+	if report := shell("pawl check --config pawl.yaml"); strings.Contains(report, "warning") {
+		t.Errorf("the configuration gets a warning:\n%s", report)
+	}
+	acceptsFrom := granttest.FirstIssueTime(time.Now())
+	serve := exec.Command(binary, "serve", "--config", "pawl.yaml", "--listen", "127.0.0.1:0")
+	serve.Dir, serve.Env = dir, []string{}
+	server := servetest.Start(t, serve)
+	shell(strings.Replace(guideBlock(t, "cat > ticket-42.json"), "$(date +%s)", fmt.Sprint(acceptsFrom.Unix()), 1))
+
+	var script, want strings.Builder
+	for _, text := range []string{"$ export PAWL_SERVER", "$ pawl history", "$ sed", "| pawl revoke"} {
+		for line := range strings.Lines(guideBlock(t, text)) {
+			if command, ok := strings.CutPrefix(line, "$ "); ok {
+				script.WriteString(command)
+			} else {
+				want.WriteString(line)
+			}
+		}
+	}
+	got := shell(strings.NewReplacer("http://127.0.0.1:7295", server.URL, "python credit.py", application).
+		Replace(script.String()))
+	pattern := "^(?s)" + strings.ReplaceAll(regexp.QuoteMeta(want.String()), "…", ".*") + "$"
+	if !regexp.MustCompile(pattern).MatchString(got) {
+		t.Errorf("the commands print\n%s\nbut the guide shows\n%s", got, &want)
+	}
+}
+
+// linkModules makes packages from npm available in a project.
+func (s tools) linkModules(t *testing.T, project string, names ...string) {
+	for _, name := range names {
+		must.Succeed(t, os.Symlink(filepath.Join(s.nodeModules, name), filepath.Join(project, "node_modules", name)))
+	}
+}
