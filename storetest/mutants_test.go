@@ -123,7 +123,7 @@ var mutants = []mutant{
 	{"approvals: a no leaves the grant usable", "if step.Revocation != nil", "if false", "a request's revocation"},
 	{"approvals: reads, then answers", "k = k.After(step)", pause + "k = k.After(step)", "each of many answers"},
 	{"approvals: any number can wait", "|| s.exceedsPendingLimit(step, now)", "", "only so many"},
-	{"approvals: a used request is started again", "_, r := range candidates {", "_, r := range s.withRequest { _, r = candidates, &row{request: r.request, grant: r.grant}", "requests are listed by their stage"},
+	{"approvals: a used request is started again", "_, r := range candidates {\n\t\tif r.request", "_, r := range s.withRequest { _, r = candidates, &row{request: r.request, grant: r.grant}\nif r.request", "requests are listed by their stage"},
 	{"approvals: lists all tenants", "isSelected(f.Tenants, q.For.Tenant) &&", "", "requests are listed in pages"},
 	{"approvals: erases no request", "cloneOperation(*o), nil, nil", "cloneOperation(*o), nil, r.request", "requests are erased"},
 	{"approvals: purges a request at its expiry", "r.request.AnswerBy.Add(t.RetainOperations)", "r.request.AnswerBy", "requests are erased"},
