@@ -50,6 +50,7 @@ type approvalServer struct {
 	writes atomic.Int32 // requests to execute an action
 	log    bytes.Buffer
 
+	isDown       atomic.Bool // each connection is dropped
 	failsReviews atomic.Bool // reads of approval requests get 503
 }
 
@@ -72,6 +73,9 @@ func (w *fixture) serveApprovals(t *testing.T, handler pawl.Handler) *approvalSe
 	s.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/operations" {
 			s.writes.Add(1)
+		}
+		if s.isDown.Load() {
+			panic(http.ErrAbortHandler)
 		}
 		if s.failsReviews.Load() && strings.HasPrefix(r.URL.Path, "/v1/approvals") {
 			http.Error(w, "no healthy upstream", http.StatusServiceUnavailable)
@@ -171,7 +175,7 @@ func TestMissingHandlerIsNotFinalDuringAnOutage(t *testing.T) { // [A16]
 	w := newFixture(t)
 	s := w.serveApprovals(t, pawl.Handle(w))
 	r := s.ask(t, "5.00")
-	s.server.Close()
+	s.isDown.Store(true)
 	c := open(t, s.server.URL, token, &client.Options{Passive: true}, pawl.Handle(succeeds[otherKind]{}))
 	noError(t, c.Close()) // a closed client doesn't retry
 	if _, err := c.Execute(t.Context(), r); !errors.Is(err, pawl.ErrNotConfirmed) {

@@ -123,7 +123,7 @@ func (k *Keys) Sign(_ context.Context, g driver.SignedGrant) (string, error) {
 		Issuer: g.Issuer, Realm: audienceClaim(g.Realm), ID: g.ID,
 		Principal: g.For.Principal, Tenant: g.For.Tenant, IdentityProvider: g.For.IdentityProvider,
 		Kind: g.Intent.Kind, Details: json.RawMessage(g.Intent.Details),
-		IssuedAt: g.IssuedAt.Unix(), ExpiresAt: g.ExpiresAt.Unix(),
+		IssuedAt: unixTime(g.IssuedAt.Unix()), ExpiresAt: unixTime(g.ExpiresAt.Unix()),
 	})
 	if err != nil {
 		return "", invalidf("the details of the grant must be a JSON object")

@@ -24,6 +24,14 @@ func TestGoodToken(t *testing.T) {
 	}
 }
 
+// RFC 7519 allows any JSON number as a time, and Python's time.time() has a fraction.
+func TestTimesMayHaveFractions(t *testing.T) {
+	v, _ := newVerifier(t, publicKey("key-1"))
+	for _, exp := range []string{"1772367300.999", "17723673e2"} {
+		wantGrant(t, v, tokenWith(jsonFields{"iat": float64(issuedAt) + 0.5, "exp": json.RawMessage(exp)}), goodGrant())
+	}
+}
+
 func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 	v, _ := newVerifier(t, publicKey("key-1"))
 	for _, claim := range []string{"iss", "aud", "jti", "sub", "kind", "details", "iat", "exp"} {
@@ -31,7 +39,7 @@ func TestCase_CB7_TimesAndMissingClaims(t *testing.T) {
 	}
 	for _, exp := range []string{
 		"1125899906842624", "4611686018427387904", "9223372036854775808", "1e400", `"infinity"`, `"1772367300"`, "1772367300000",
-		"1772367300.5", "17723673e2", "0", "-1", "null", "1772366400", "1772366399",
+		"1772366400.5", "0", "-1", "null", "1772366400", "1772366399",
 	} {
 		t.Run("exp "+exp, func(t *testing.T) {
 			wantError(t, v, tokenWith(jsonFields{"exp": json.RawMessage(exp)}), driver.ErrInvalid)

@@ -138,6 +138,7 @@ func TestLookupFindsAnotherIssuersGrant(t *testing.T) {
 	s.want(notFound, "operator", "history g-1 --tenant other")
 
 	s.want(notFound, "", "status g-2", `["finance" "support"]`, "revoke its token")
+	s.want(notFound, "app", "status g-2"+asAlice, `["finance" "support"]`)
 	s.want(notFound, "support-only", "history g-2", `of ["support"] were searched`)
 	s.want(notFound, "", "status g-1 --store sqlite:pawl.db", "from another service may have been used")
 }
@@ -157,7 +158,7 @@ func TestLookupListsEachIssuerThatUsedAnID(t *testing.T) {
 
 	// The success of another issuer's grant isn't that of the store's own.
 	s.want(0, "operator", `issue g-1 --kind credit.create --details {"amount":"250.00"}`+asAlice)
-	s.want(notFound, "app", "status g-1"+asAlice)
+	s.want(notFound, "app", "status g-1"+asAlice, first, second)
 	s.want(notFound, "", "status g-1 --tenant shop", "wasn't used yet", first, second)
 	own := must.Value(s.execute(pawl.Grant{ID: "g-1", Tenant: "shop"})).ID
 	s.want(0, "app", "status g-1"+asAlice, own)

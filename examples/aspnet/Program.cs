@@ -13,7 +13,8 @@ Uri Address(string name) => new((app.Configuration[name] ?? throw new($"set {nam
 var pawlHttp = new HttpClient { BaseAddress = Address("PAWL_SERVER"), Timeout = TimeSpan.FromSeconds(15) };
 pawlHttp.DefaultRequestHeaders.Authorization = new("Bearer", app.Configuration["PAWL_TOKEN"]);
 var pawl = new PawlClient(pawlHttp);
-var billing = new HttpClient { BaseAddress = Address("BILLING_URL") }; // add no retry handler: a retry can pay twice
+// A retry or a redirect could pay twice.
+var billing = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false }) { BaseAddress = Address("BILLING_URL") };
 
 // In your application, the user is the signed-in one, and never comes from the request.
 app.MapPost("/credits", async (CreditRequest credit) =>
@@ -124,7 +125,7 @@ static async Task<T> Retry<T>(Func<Task<T>> call)
 
 static IResult Describe(Operation operation) => Results.Json(
     new { operation.Id, Status = operation.Status.ToString().ToLowerInvariant(), operation.Result },
-    statusCode: operation.Status switch { StatusName.Succeeded => 200, StatusName.Failed => 422, _ => 202 });
+    statusCode: operation.Status switch { StatusName.Succeeded => 200, StatusName.Failed => 402, _ => 202 });
 
 record CreditRequest(string Grant, string User, string Order, string Amount);
 record Credit(string Id, string Status);

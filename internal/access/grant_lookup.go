@@ -150,15 +150,16 @@ func (s *Session) externalStatus(
 	if err != nil {
 		return api.Operation{}, err
 	}
-	g, q := records.own.Grant, records.own.Request
-	if g != nil && g.For.SameIdentity(caller) || q != nil && q.For.SameIdentity(caller) {
-		return api.Operation{}, notFound
-	}
 	store := s.gates.store.Identity()
 	view := rules.View{Store: &store, Limits: s.credential.Limits}
 	visible := slices.DeleteFunc(records.external, func(o driver.Operation) bool { return !view.Visible(o, caller) })
-	if len(visible) == 0 { // [S1]
-		return api.Operation{}, notFound
+	uses := s.viewGrantUses(visible)
+	g, q := records.own.Grant, records.own.Request
+	switch {
+	case len(visible) == 0: // [S1]
+		return api.Operation{}, fmt.Errorf("%w; %s", notFound, uses.Scope())
+	case g != nil && g.For.SameIdentity(caller) || q != nil && q.For.SameIdentity(caller):
+		return api.Operation{}, fmt.Errorf("%w; another issuer has used the same ID: %s", notFound, uses.Describe())
 	}
 	return viewOperation(s.selectOperation(grant, visible))
 }
@@ -175,5 +176,7 @@ func (s *Session) explainExternalRevocation(ctx context.Context, tenant, grant s
 		return rules.Refused(rules.ReasonUsed,
 			"another issuer's grant %s was already used, and revoking changed nothing: %s", rules.Quoted(grant), uses)
 	}
-	return fmt.Errorf("%w; a grant with this ID is already revoked: %s", notFound, uses)
+	return driver.Errorf(driver.ErrNotFound,
+		"nothing changed: this store has no grant %s of its own, and another issuer's is already revoked: %s",
+		rules.Quoted(grant), uses)
 }

@@ -38,7 +38,7 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 	if op.ID != "" {
 		return op, nil
 	}
-	if hasGrantID && len(s.gates.issuers) > 0 && driver.ClassOf(err) == driver.ErrNotFound {
+	if hasGrantID && body.Intent == nil && driver.ClassOf(err) == driver.ErrNotFound {
 		return s.externalStatus(ctx, grant, r.Caller, err)
 	}
 	return op, err

@@ -29,7 +29,7 @@ func (u GrantUses) Only(grant string) (OperatorOperation, error) {
 	case 0:
 		return OperatorOperation{}, driver.Errorf(driver.ErrNotFound,
 			"no operation was found for the grant %s; check the ID, and name the grant's tenant if it has one; "+
-				"for a key, use the operation's ID from pawl operations; %s", rules.QuoteWithHint(grant), u.scope())
+				"for a key, use the operation's ID from pawl operations; %s", rules.QuoteWithHint(grant), u.Scope())
 	case 1:
 		return u.Operations[0], nil
 	}
@@ -47,7 +47,8 @@ func (u GrantUses) Describe() string {
 	return strings.Join(all, ", ")
 }
 
-func (u GrantUses) scope() string {
+// Scope says which issuers were searched, for a message about a grant that wasn't found.
+func (u GrantUses) Scope() string {
 	if len(u.OtherIssuers) == 0 {
 		return "only this store's own grants were searched, so a grant from another service may have been used; " +
 			"to search those, use a configuration, or a server and a credential, that accept its issuer"

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -36,8 +37,12 @@ type Request struct {
 
 // checkStatusAdvice ends the rejection of a token. No store read precedes that rejection, so the grant may have run its
 // action, for example before its signing key was withdrawn [A8].
-const checkStatusAdvice = "the grant may already have been used, " +
-	"so check its status, with the token and no intent, before you approve the action again"
+func checkStatusAdvice(ctx context.Context) string {
+	const withToken, withID = "with the token and no intent", "with its ID (jti)"
+	how := audience.Text{Go: withToken, Command: withID, HTTP: withToken, Python: withID, TypeScript: withID}
+	return fmt.Sprintf("the grant may already have been used, so check its status, %s, "+
+		"and revoke it before you approve the action again", how.For(audience.Of(ctx)))
+}
 
 // verifyRequest validates r, and identifies the operation that it may start. For a signed grant, it checks the
 // signature, the realm (the store's name), the caller, and the intent. It writes nothing [A9]. The store checks expiry
@@ -50,7 +55,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		err = rules.NotConfirmed(err) // the verifier's keys are unavailable, so the caller should retry
 	}
 	if driver.ClassOf(err) == driver.ErrRefused {
-		err = fmt.Errorf("%w; %s", err, checkStatusAdvice)
+		err = fmt.Errorf("%w; %s", err, checkStatusAdvice(ctx))
 	}
 	if err != nil {
 		return rules.Target{}, err
@@ -59,7 +64,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		if target.Signed.Realm != g.identity.Realm { // prevents using the grant again in another store [A1]
 			return rules.Target{}, rules.Refused(rules.ReasonRealm,
 				"the grant is for the realm %s; this store's realm is %s; %s",
-				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm), checkStatusAdvice)
+				rules.Quoted(target.Signed.Realm), rules.Quoted(g.identity.Realm), checkStatusAdvice(ctx))
 		}
 		if !target.Signed.For.SameIdentity(target.Caller) {
 			return target, rules.WrapIfOtherCaller(target.Caller, target.Signed.For,
@@ -68,7 +73,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		if r.Intent.Kind != "" && r.Intent != target.Signed.Intent {
 			return rules.Target{}, rules.AddTypeHint(target.Signed.Intent, r.Intent, rules.Refused(rules.ReasonIntent,
 				"the request's intent differs from the approved intent, so this request started nothing; %s",
-				checkStatusAdvice))
+				checkStatusAdvice(ctx)))
 		}
 		target.Intent = target.Signed.Intent
 	}

@@ -31,6 +31,7 @@ const (
 	ReasonNotResolvable  = "not_resolvable"
 	ReasonLookalikeName  = "unclean_name"
 	ReasonUnapproved     = "unapproved"
+	ReasonUsedAsKey      = "used_as_key"
 	ReasonClosed         = "closed"               // the gate or its store was closed
 	ReasonCredentials    = "provider_credentials" // a provider rejected the credentials of a provider file
 
@@ -88,7 +89,9 @@ func NewStoreWarning(reader audience.Audience) string {
 // doesn't exist or is hidden from the caller [S2].
 func NotGranted(use driver.Use) error {
 	if use.IsKey() {
-		return Refused(ReasonKind, "this caller can't use key %s for this kind", Quoted(use.Name))
+		return Refused(ReasonKind, "this caller can't use key %s for this kind; "+
+			"its credential may be limited to other kinds or tenants, or to the grants of certain issuers",
+			Quoted(use.Name))
 	}
 	return Refused(ReasonGrant, "there is no grant %s for this caller", QuoteWithHint(use.Name))
 }

@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 now = datetime.now(timezone.utc)
 claims = {"iss": "approvals", "aud": "billing", "jti": "ticket-42", "sub": "alice", "kind": "credit.create"}
-claims |= {"details": {"amount": "250.00"}, "iat": now, "exp": now + timedelta(minutes=15)}
+claims |= {"details": {"amount": "250.00"}, "iat": now.timestamp(), "exp": now + timedelta(minutes=15)}
 rsa_key = rsa.generate_private_key(65537, 2048)
 keys = {
     "RS256": rsa_key,
