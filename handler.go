@@ -84,7 +84,7 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 	h.Perform = func(ctx context.Context, c core.Call) (rules.Outcome, error) {
 		call, err := newCall[I](c)
 		if err != nil { // a different version of the application stored the intent; nothing was sent
-			return rules.Outcome{Type: rules.OutcomeNotSent, Reason: err.Error()}, nil
+			return rules.Misfit(c.Operation, err), nil
 		}
 		out, err := p.Perform(ctx, call)
 		return core.Unwrap(out), err
@@ -123,7 +123,7 @@ func newHandler[I Intent](p Performer[I]) (h core.Handler, err error) {
 func lookUpOutcome[I Intent](ctx context.Context, f Finder[I], c core.Call) (driver.Intent, rules.Outcome, error) {
 	call, err := newCall[I](c)
 	if err != nil {
-		return driver.Intent{}, rules.Outcome{}, err
+		return driver.Intent{}, rules.Misfit(c.Operation, err), nil
 	}
 	reported, out, err := f.Find(ctx, call)
 	if err != nil || core.Unwrap(out).Type != rules.OutcomeSucceeded && core.Unwrap(out).Type != rules.OutcomeFailed {

@@ -12,7 +12,7 @@ func TestOneApprovalOneAction(t *testing.T) {
 		_, err := w.ask("ticket-42", usd("250.00"))
 		w.wantErr("the first Ask", err, pawl.ErrPending)
 		_, err = w.execute("ticket-42", alice)
-		w.wantErr("Execute while it waits", err, pawl.ErrRefused)
+		w.wantErr("Execute while it waits", err, pawl.ErrNotConfirmed)
 		_, err = w.gate.Issue(ctx, pawl.Approval{ID: "ticket-42", By: "alice", For: alice, Intent: usd("250.00")})
 		w.wantErr("Issue while it waits", err, pawl.ErrRefused)
 		_, err = w.gate.Issue(ctx, pawl.Approval{ID: "ticket-43", By: "alice", For: alice, Intent: usd("250.00")})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -117,7 +118,11 @@ func (o backOffice) requestCredit(ctx context.Context, request approvals.Request
 	if err != nil {
 		return err // after ErrPending, the gate starts the credit once it is approved
 	}
-	_, err = o.gate.Execute(ctx, pawl.Request{Under: grant, Caller: request.For})
+	run := pawl.Request{Under: grant, Caller: request.For}
+	_, err = o.gate.Execute(ctx, run)
+	if driver.ReasonOf(err) == "session_changed" { // the credit started before the agent signed in again
+		_, err = o.gate.Status(ctx, run)
+	}
 	return err
 }
 

@@ -16,6 +16,9 @@ import (
 // work is a job that runs a refund, and then updates the application's own records.
 func work(ctx context.Context, gate *pawl.Gate, request pawl.Request, markRefunded func(id string) error) error {
 	op, err := gate.Execute(ctx, request)
+	if driver.ReasonOf(err) == "session_changed" { // it started for an earlier session, which only Status can read
+		op, err = gate.Status(ctx, request)
+	}
 	if err == nil {
 		return markRefunded(op.Result) // this can run more than once
 	}

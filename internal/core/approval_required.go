@@ -27,7 +27,8 @@ func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error 
 		Go: "Ask", Command: "pawl ask", HTTP: "POST /v1/approvals", Python: "ask()", TypeScript: "ask()",
 	}
 	return rules.Refused(rules.ReasonUnapproved,
-		"the kind %s has a rule for approvals, so this request started nothing; first request approval with %s",
+		"the kind %s has a rule for approvals, so this request started nothing; "+
+			"first request approval with %s, and keep the same ID",
 		rules.Quoted(kind), call.For(audience.Of(ctx)))
 }
 

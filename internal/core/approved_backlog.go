@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -138,11 +139,12 @@ func (g *Gate) newApprovedStarter(ctx context.Context, headStart time.Duration, 
 			return orderUntriedFirst(all, tried, 5*headStart), err
 		})
 		for _, a := range next {
+			_, isRetry := tried[a.id]
 			tried[a.id] = wait.Start()
 			freeSlot := g.approvedSlots.Take(a.kind)
 			running.Go(func() {
 				defer freeSlot()
-				g.startApproved(ctx, a)
+				g.startApproved(ctx, a, isRetry)
 			})
 		}
 		return len(next), err
@@ -170,11 +172,21 @@ func orderUntriedFirst(
 	return append(untried, retries...)
 }
 
-func (g *Gate) startApproved(ctx context.Context, a approvedAction) {
+// startApproved runs an approved action. If the handler can't read its intent, the first attempt logs a warning.
+func (g *Gate) startApproved(ctx context.Context, a approvedAction, isRetry bool) {
 	ctx, cancel := context.WithTimeout(ctx, g.handlers[a.kind].timings.ExecutionLease)
 	defer cancel()
 	x := &execution{gate: g, skipQueue: true, storeTimeout: g.writeTimeout()}
-	_, _ = x.handleRequest(ctx, a.request, g.findHandler) // handleRequest emits the error as an event
+	_, err := x.handleRequest(ctx, a.request, g.findHandler) // handleRequest emits the error as an event
+	if driver.ClassOf(err) == driver.ErrInvalid && !isRetry {
+		attrs := []slog.Attr{
+			slog.String("kind", a.kind), slog.String("request", a.request.Under.Name),
+			slog.String("operation", a.id.String()),
+		}
+		g.log.LogAttrs(ctx, slog.LevelWarn,
+			"pawl: an approved action can't start, and will expire, unless you deploy a version that can read it",
+			append(attrs, safeErrorAttrs(err)...)...)
+	}
 }
 
 // admitApproved creates the operations of up to limit approved actions, and returns them as tasks for a worker. It

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -37,11 +38,18 @@ const maxLogEntries = 100
 //
 // The error is nil if the request has a grant or its action has started. It is ErrPending if the request still needs
 // approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
-// was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait.
+// was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait. It is ErrKeyReused too
+// if the action has already started under the ID as an idempotency key, unless an approver can still decide.
 func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.OperationID, error) {
 	user, req, err := d.newRequest(user, input)
 	if err != nil {
 		return req.ID, err
+	}
+	// Under any other rule, an approver decides, and is warned about the earlier operation.
+	if r, _ := d.rules.ruleFor(req.Intent); r.Free {
+		if err := d.rejectIfRanAsKey(ctx, req); err != nil {
+			return req.ID, err
+		}
 	}
 	known, err := d.submitRequest(ctx, req, user, quotaUnchecked)
 	if errors.Is(err, errNeedsQuotaSlot) {
@@ -50,7 +58,36 @@ func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.Operat
 	if err != nil {
 		return req.ID, err
 	}
-	return req.ID, d.awaitResult(ctx, req, input, known)
+	err = d.awaitResult(ctx, req, input, known)
+	if driver.ReasonOf(err) == rules.ReasonRevoked || driver.ClassOf(err) == driver.ErrExpired {
+		err = cmp.Or(d.rejectIfRanAsKey(ctx, req), err) // the error would say that nothing ran
+	}
+	return req.ID, err
+}
+
+// rejectIfRanAsKey returns ErrKeyReused if the requester has used the request's ID as the idempotency key of the same
+// action, as before its kind had a rule. That doesn't apply if that action failed, or the request can run anyway [Q16].
+func (d *Desk) rejectIfRanAsKey(ctx context.Context, req *driver.Request) error {
+	key := driver.Use{Name: req.Use.Name}
+	keyed, err := d.find(ctx, rules.OperationID(d.identity.Secret, key, req.For))
+	op := keyed.Operation
+	if err != nil || op == nil || op.Status == driver.Failed ||
+		!rules.Compare(d.identity.Secret, *op, key, req.Intent, req.For).Intent {
+		return err
+	}
+	own, err := d.find(ctx, req.ID)
+	if err != nil {
+		return err
+	}
+	hasStarted := own.Operation != nil && own.Operation.Status != driver.Revoked
+	isOpen := own.Request != nil &&
+		slices.Contains([]string{rules.RequestWaiting, rules.RequestApproved}, rules.RequestStatus(own))
+	if hasStarted || isOpen {
+		return nil
+	}
+	return &driver.Error{Class: driver.ErrKeyReused, Reason: rules.ReasonUsedAsKey, Text: fmt.Sprintf(
+		"the same action has already started under the idempotency key %q, as operation %s, so it won't run again; "+
+			"read the status of that key", key.Name, op.ID)}
 }
 
 // newRequest returns the validated user, and the record of their input. The record has its ID even after an error.
@@ -137,10 +174,10 @@ func (d *Desk) planSubmission(
 		// The log is full, or the grant expired unused. Revoke the ID instead of reopening the request, because an
 		// attempt to use the grant can still be in flight.
 		return d.addRevocation(appendEntries(d.identity, known), known, revokedByPawl), nil
+	case status == rules.RequestWaiting: // [Q7] it stays pending, whatever this instance's rules and handlers say
+		return d.clearCanceled(known), nil
 	case err != nil:
 		return none, err
-	case status == rules.RequestWaiting: // [Q7] it stays pending, even if the current rule would auto-approve it
-		return d.clearCanceled(known), nil
 	case existing != nil:
 		r = d.rules.ruleForReopening(existing, r)
 	}

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -49,11 +50,26 @@ type Outcome struct {
 	ProviderID string // the provider's own ID, normalized, for an action that is pending or has failed
 	Record     Record // the source of a success or failure
 
-	// Only the handlers of provider files and the middleware set these fields. The HTTP API doesn't carry them.
+	// Only Pawl's own code around a handler sets these fields. The HTTP API doesn't carry them.
+	Misfit     bool          // the handler can't read the stored intent, so it made no call or lookup
 	RetryAfter time.Duration // minimum delay before the next call or lookup
 	PausesKind bool          // whether RetryAfter applies to all operations of the kind
 	BacksOff   bool          // whether that pause doubles if it recurs, because the provider didn't specify it
 	Problem    error         // error to log; unlike Reason, it contains no text from the provider
+}
+
+// Misfit returns the outcome of a call or a lookup that wasn't made, because the handler can't read the intent that
+// another version of the application stored. cause must name no value of the intent.
+func Misfit(op driver.Operation, cause error) Outcome {
+	const advice = "; deploy a version that can read it, or roll back"
+	problem := &driver.Error{Class: driver.ErrMisconfigured, Text: "the stored intent can't be read" + advice}
+	if e, ok := errors.AsType[*driver.Error](cause); ok {
+		problem.Text = e.Text + advice
+	}
+	if !op.Use.IsKey() {
+		problem.Text = fmt.Sprintf("request %s: %s", Quoted(op.Use.Name), problem.Text)
+	}
+	return Outcome{Type: OutcomeNotSent, Misfit: true, Reason: cause.Error() + advice, Problem: problem}
 }
 
 // Limits on what an operation stores. MaxResult and MaxReason are in bytes.

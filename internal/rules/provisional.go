@@ -23,15 +23,30 @@ func (v View) CanStartUnattended(target Target, known driver.Known) bool {
 	return RequestStatus(known) == RequestWaiting || !IsRejection(err)
 }
 
-// Provisional converts a handler's rejection of an action that can still start to ErrNotConfirmed, with the same reason
+// mayStillRun marks a rejection by the store of an action that Pawl has started on its own, or still can.
+type mayStillRun struct{ error }
+
+func (m mayStillRun) Unwrap() error { return m.error }
+
+// MayStillRun reports whether a rejection from [View.Explain] or [View.ExplainMissingGrant] must be made [Provisional]
+// before a caller gets it.
+func MayStillRun(rejection error) bool {
+	_, isMarked := errors.AsType[mayStillRun](rejection)
+	return isMarked
+}
+
+// Provisional converts the rejection of an action that can still start to ErrNotConfirmed, with the same reason
 // and cause.
 func Provisional(rejection error) error {
 	original, ok := errors.AsType[*driver.Error](rejection)
 	if !ok || !IsVerdict(rejection) {
 		return rejection
 	}
-	const advice = "; the approval request is still open, so the action can run later; " +
+	advice := "; the approval request is still open, so the action can run later; " +
 		"withdraw the request to make this rejection final"
+	if original.Reason == ReasonSessionChanged { // the action has started, and the text says what to do
+		advice = ""
+	}
 	hint := strings.TrimSuffix(rejection.Error(), original.Text) // see ExplainTypes
 	return fmt.Errorf("%s%w", hint, &driver.Error{
 		Class:  driver.ErrNotConfirmed,
@@ -45,14 +60,14 @@ func Provisional(rejection error) error {
 // nothing, and an immediate retry would get the same error.
 func IsProvisional(err error) bool {
 	switch driver.ReasonOf(err) {
-	case ReasonPrecheck, ReasonKind, string(driver.ErrInvalid):
+	case ReasonPrecheck, ReasonKind, ReasonUnapproved, ReasonSessionChanged, string(driver.ErrInvalid):
 		return driver.ClassOf(err) == driver.ErrNotConfirmed
 	}
 	return false
 }
 
-// IsFromHandler reports whether err is a retryable error that describes a handler instead of the store. Its message is
-// meant for the caller, and neither that message nor its cause may be logged [S2].
+// IsFromHandler reports whether err is a retryable error that describes the request instead of the store. Its message
+// is meant for the caller, and neither that message nor its cause may be logged [S2].
 func IsFromHandler(err error) bool {
 	return IsProvisional(err) || driver.ReasonOf(err) == ReasonPrecheckUnavailable
 }

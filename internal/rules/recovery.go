@@ -78,6 +78,8 @@ func FirstStep(s Situation) Step {
 // lookup.Reason may explain why.
 func AfterLookup(s Situation, lookup Outcome, failed bool) Step {
 	switch {
+	case lookup.Misfit && (!s.Overdue || s.hasProviderID()): // the provider wasn't asked
+		return newReportStep(OutcomeUnknown, appendCause("the outcome can't be looked up", lookup.Reason))
 	case failed || lookup.Type == OutcomeNotSent:
 		step := decideAfterFailedLookup(s, lookup.Reason)
 		step.Outcome.RetryAfter = lookup.RetryAfter

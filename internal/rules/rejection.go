@@ -34,7 +34,11 @@ type Target struct {
 // is false, the caller must check that next.
 func (v View) Explain(target Target, known driver.Known) (driver.Operation, error) {
 	if known.Operation != nil {
-		return v.ExplainUsed(target, *known.Operation)
+		op, err := v.explainUsed(target, *known.Operation)
+		if known.Request != nil && driver.ReasonOf(err) == ReasonSessionChanged {
+			err = mayStillRun{err} // Pawl can have started it on its own, for a session that has ended since [Q9]
+		}
+		return op, err
 	}
 	if target.Terms == driver.TermsStored && known.Grant != nil &&
 		!v.Limits.Allow(target.Caller.Tenant, known.Grant.Intent.Kind, target.Use.Issuer) { // [S1]
@@ -62,7 +66,7 @@ func (v View) explainTerm(failed Term, target Target, known driver.Known) error 
 	case termIntent:
 		return AddTypeHint(known.Grant.Intent, target.Intent, Refused(ReasonIntent,
 			"the intent that was approved as %s differs from this request's intent, so this request started nothing; "+
-				"request a new approval for the changed intent",
+				"the approved action can still run, so withdraw or revoke it before you request another approval",
 			Quoted(target.Use.Name)))
 	case termEpoch:
 		return newInvalidatedError(target, known)
@@ -109,10 +113,10 @@ func newLifetimeError(s driver.SignedGrant, limits driver.GrantLimits) error {
 		DurationText(lifetime), DurationText(maxLifetimeAt(limits, s.IssuedAt)))
 }
 
-// ExplainUsed handles a request whose operation ID already exists. It returns op if the request is a retry of the one
+// explainUsed handles a request whose operation ID already exists. It returns op if the request is a retry of the one
 // that created op, and a rejection otherwise. It checks the caller's identity and limits before the status and the
 // intent, so that other callers learn neither.
-func (v View) ExplainUsed(target Target, op driver.Operation) (driver.Operation, error) {
+func (v View) explainUsed(target Target, op driver.Operation) (driver.Operation, error) {
 	same := Compare(v.Store.Secret, op, target.Use, target.Intent, target.Caller)
 	switch {
 	case !same.Use:
@@ -140,10 +144,13 @@ func (v View) ExplainMissingGrant(target Target, known driver.Known) error {
 		!v.Limits.Allow(q.For.Tenant, q.Intent.Kind, q.Use.Issuer) {
 		return NotGranted(target.Use)
 	}
-	return Refused(ReasonUnapproved,
-		"%s isn't approved, and nothing ran; it can still run if its request is approved; "+
-			"request approval with the same ID until you get its grant, or withdraw the request",
+	err := Refused(ReasonUnapproved,
+		"%s isn't approved, and nothing has run yet; request approval with the same ID until you get its grant",
 		Quoted(target.Use.Name))
+	if RequestStatus(known) == RequestWaiting {
+		return mayStillRun{err}
+	}
+	return err
 }
 
 // Visible reports whether c may read op: c must have the identity of op's caller, and op must be within the limits. For

@@ -216,8 +216,8 @@ func authorizationBugs() []Bug {
 		{
 			Name:       "the rejection of an approved action is final",
 			File:       "internal/core/execute.go",
-			Old:        "if x.requestIsOpen &&",
-			New:        "if !BUG && x.requestIsOpen &&",
+			Old:        "(x.requestIsOpen ||",
+			New:        "(!BUG && x.requestIsOpen ||",
 			DetectedAs: "despite a final rejection by Precheck",
 		},
 		{

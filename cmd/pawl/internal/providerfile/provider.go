@@ -218,6 +218,11 @@ func (p *Provider) validateDetails(c core.Call) error {
 
 // perform makes at most one call. It returns an error only if a problem left the outcome unknown.
 func (p *Provider) perform(ctx context.Context, c core.Call) (rules.Outcome, error) {
+	if c.Attempt > 1 { // an earlier version of the file may have accepted these details
+		if err := p.validateDetails(c); err != nil {
+			return rules.Misfit(c.Operation, err), nil
+		}
+	}
 	out := p.call(ctx, c.Operation)
 	if out.Type == rules.OutcomeNotSent && c.Operation.Standing > 1 { // an earlier call permit is still outstanding
 		out.Reason += "; an earlier call may have arrived"
