@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { Invalid, Pawl, type Result, Reused, Unavailable } from "pawl-client";
-import { createRefund, findRefund, refundOutcome } from "./refunds.js";
+import { createRefund, Details, findRefund, refundOutcome } from "./refunds.js";
 
 if (!URL.canParse(process.env.BILLING_URL ?? "")) throw new Error("set BILLING_URL to the billing provider's URL");
 
@@ -12,7 +12,12 @@ const pawl = new Pawl({
   deadlineMs: 2000,
   onError: (error, call) => console.error("error in %s", call.requestId, error),
 });
-const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund, outcome: refundOutcome });
+const refund = pawl.action("refund.create", {
+  details: Details,
+  perform: createRefund,
+  find: findRefund,
+  outcome: refundOutcome,
+});
 
 type Input = { user: string; order: string; amount: string };
 

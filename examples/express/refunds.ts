@@ -4,8 +4,11 @@ import http from "node:http";
 import https from "node:https";
 import { text } from "node:stream/consumers";
 import { type Call, Done, NotSent, Pending, Refused } from "pawl-client";
+import { z } from "zod";
 
-export type Details = { order: string; amount: string; currency: string };
+/** Register this as the action's details, because another version of the service can have requested them. */
+export const Details = z.object({ order: z.string(), amount: z.string(), currency: z.string() });
+export type Details = z.infer<typeof Details>;
 export type Refund = { id: string };
 type BillingRecord = Refund & Details & { status: string };
 

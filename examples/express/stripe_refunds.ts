@@ -2,8 +2,11 @@
 
 import { type Call, Done, NotSent, Pending, Refused } from "pawl-client";
 import Stripe from "stripe";
+import { z } from "zod";
 
-export type Details = { payment_intent: string; amount: number; currency: string };
+/** Register this as the action's details, because another version of the service can have requested them. */
+export const Details = z.object({ payment_intent: z.string(), amount: z.int().positive(), currency: z.string() });
+export type Details = z.infer<typeof Details>;
 export type Refund = { id: string };
 
 function newClient(call: Call): Stripe {
@@ -18,6 +21,7 @@ function newClient(call: Call): Stripe {
 }
 
 export async function createRefund(call: Call, { payment_intent, amount, currency }: Details): Promise<Stripe.Refund> {
+  if (!amount) throw new NotSent("the amount is missing"); // Stripe would refund the whole payment
   const stripe = newClient(call);
   const payment = await stripe.paymentIntents.retrieve(payment_intent).catch((error) => {
     if (isDecline(error)) throw new Refused(`Stripe rejected the payment's ID: ${error.code}`);

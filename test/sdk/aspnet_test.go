@@ -89,24 +89,6 @@ func isListening(url string) bool {
 	return err == nil && response.Body.Close() == nil
 }
 
-// billingAPI is the scenario's provider, with the HTTP API that the example calls.
-type billingAPI struct{ *fixture }
-
-func (b billingAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	call := message{Function: "find", Key: path.Base(r.URL.Path)}
-	if r.Method == http.MethodPost {
-		call = message{Function: "perform", Key: r.Header.Get("Idempotency-Key")}
-		_ = json.NewDecoder(r.Body).Decode(&call.Details) // the scenario checks the calls
-	}
-	replies := make(chan command)
-	b.provider.receive(call, func(reply command) { replies <- reply })
-	if reply := <-replies; reply.Value == nil {
-		http.NotFound(w, r)
-		return
-	}
-	_ = json.NewEncoder(w).Encode(details{"id": refundID, "status": "succeeded"})
-}
-
 // aspnetInstance is a process of examples/aspnet.
 type aspnetInstance struct {
 	*fixture

@@ -71,7 +71,9 @@ func (g *goProgram) open(c command, passive bool) message {
 	var handlers []pawl.Handler
 	for _, kind := range c.Kinds {
 		h := goHandler{program: g, kind: kind, idempotent: c.Idempotent}
-		if c.Find {
+		if c.Fields != nil {
+			handlers = append(handlers, typedHandlerFor(h, c.Fields))
+		} else if c.Find {
 			handlers = append(handlers, pawl.Handle[pawl.Intent](goFinder{h}))
 		} else {
 			handlers = append(handlers, pawl.Handle[pawl.Intent](h))
@@ -147,6 +149,9 @@ func request(ctx context.Context, gate *client.Client, c command) message {
 		})
 		if errors.Is(err, pawl.ErrPending) {
 			return message{Status: "waiting"}
+		}
+		if driver.ReasonOf(err) == "used_as_key" {
+			return result(gate.Status(ctx, pawl.Request{Under: pawl.Key(c.ID), Caller: caller}))
 		}
 		if err != nil {
 			return result(pawl.Operation{}, err)

@@ -36,6 +36,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 		"only Python":        func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.python, "python_test.py") },
 		"only Node.js":       func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "node_test.cjs") },
 		"Python frameworks":  func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "frameworks_test.py") },
+		"schemas":            func(t *testing.T) { r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "schema_test.cjs") },
 		"provider responses": r.testProviderResponses,
 		"an ESM bundle":      r.testBundle,
 		"OpenTelemetry":      r.testTracing,
@@ -124,7 +125,7 @@ func (r *harness) testTypes(t *testing.T) {
 	r.run(t, r.clientProjectDir, nil, r.pinnedPython, "-m", "mypy", "--strict", "--cache-dir", os.DevNull, "typed.py")
 	r.run(t, r.clientProjectDir, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
 		"--strict", "--declaration", "--outDir", t.TempDir(), "--module", "nodenext", "--skipLibCheck",
-		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "typed.mts")
+		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "typed.mts", "schemas.mts")
 	// By default, the compiler checks the package's declarations too, and doesn't load @types/node.
 	r.run(t, r.clientProjectDir, nil, filepath.Join(r.nodeModules, ".bin/tsc"),
 		"--noEmit", "--module", "nodenext", "typed.mts")

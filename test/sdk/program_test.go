@@ -19,6 +19,7 @@ type command struct {
 	Server     string   `json:"server,omitempty"`
 	Token      string   `json:"token,omitempty"`
 	Kinds      []string `json:"kinds,omitempty"`
+	Fields     []string `json:"fields,omitempty"` // the details that the functions declare; "?" ends an optional one
 	Find       bool     `json:"find"`
 	Idempotent bool     `json:"idempotent"`
 

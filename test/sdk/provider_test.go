@@ -1,8 +1,11 @@
 package sdk
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
+	"path"
 	"sync"
 )
 
@@ -15,10 +18,12 @@ const (
 // A provider is the fake billing system of one scenario. It doesn't deduplicate by key, so each call that it accepts
 // is another refund.
 type provider struct {
-	fixture *fixture
+	fixture  *fixture
+	isShared bool // several operations are open at once, so the state of one forbids no call
 
 	mu         sync.Mutex
-	scripts    map[string][]script // by function; for its next calls
+	scripts    map[string][]script                          // by function; for its next calls
+	override   func(call message) (_ command, handled bool) // precedes the scripts; can be nil
 	calls      []message
 	refunds    []message
 	forbidden  string // why no client may call now
@@ -41,8 +46,15 @@ func (p *provider) receive(call message, reply func(command)) {
 		next = scripts[0]
 		p.scripts[call.Function] = scripts[1:]
 	}
+	override := p.override
 	go func() { // a script ends with its fixture
 		p.fixture.notifyWaiters()
+		if override != nil {
+			if c, handled := override(call); handled {
+				reply(c)
+				return
+			}
+		}
 		reply(next(call))
 	}()
 }
@@ -54,10 +66,19 @@ func (p *provider) stubCalls(function string, scripts ...script) {
 	p.scripts[function] = scripts
 }
 
+// stubAll lets a function handle any later call. For nil, calls get the usual reply again.
+func (p *provider) stubAll(override func(call message) (_ command, handled bool)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.override = override
+}
+
 func (p *provider) forbid(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.forbidden = why
+	if !p.isShared {
+		p.forbidden = why
+	}
 }
 
 func (p *provider) refund(call message) command {
@@ -148,4 +169,31 @@ func (p *provider) violate(what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.violations = append(p.violations, what)
+}
+
+// billingAPI is the scenario's provider, behind an HTTP API.
+type billingAPI struct{ *fixture }
+
+func (b billingAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	call := message{Function: "find", Key: path.Base(r.URL.Path)}
+	if r.Method == http.MethodPost {
+		call = message{Function: "perform", Key: r.Header.Get("Idempotency-Key")}
+		_ = json.NewDecoder(r.Body).Decode(&call.Details) // the scenario checks the calls
+	}
+	replies := make(chan command)
+	b.provider.receive(call, func(reply command) { replies <- reply })
+	reply := <-replies
+	record, hasRecord := reply.Value.(details)
+	switch {
+	case reply.Do == "not send":
+		w.WriteHeader(http.StatusTooManyRequests)
+	case reply.Do == "fail":
+		w.WriteHeader(http.StatusInternalServerError)
+	case !hasRecord:
+		w.WriteHeader(http.StatusNotFound)
+	default:
+		record["status"] = "succeeded"
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(record)
+	}
 }

@@ -46,7 +46,7 @@ func TestSignedGrantsGuide(t *testing.T) {
 
 func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string) {
 	dir := s.newProject(t)
-	s.linkModules(t, dir, "jose", "@types", "zod")
+	s.linkModules(t, dir, "jose", "@types")
 	for name, text := range map[string]string{
 		"keys.mjs": "generateKeyPair", "pawl.yaml": "grant_issuers", "sign.mjs": "SignJWT",
 		"credit.py": "@pawl.action", "credit.mts": "new Pawl()",
@@ -84,12 +84,5 @@ func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string)
 	pattern := "^(?s)" + strings.ReplaceAll(regexp.QuoteMeta(want.String()), "…", ".*") + "$"
 	if !regexp.MustCompile(pattern).MatchString(got) {
 		t.Errorf("the commands print\n%s\nbut the guide shows\n%s", got, &want)
-	}
-}
-
-// linkModules makes packages from npm available in a project.
-func (s tools) linkModules(t *testing.T, project string, names ...string) {
-	for _, name := range names {
-		must.Succeed(t, os.Symlink(filepath.Join(s.nodeModules, name), filepath.Join(project, "node_modules", name)))
 	}
 }

@@ -90,7 +90,15 @@ func (s tools) newProject(t *testing.T) string {
 	source := s.typescript(t)
 	s.run(t, source, nil, "node_modules/.bin/tsc", "--outDir", filepath.Join(dir, nodePackage, "dist"))
 	copyFile(t, filepath.Join(dir, nodePackage, "package.json"), s.sdk+"/typescript/package.json")
+	s.linkModules(t, dir, "zod", "valibot", "arktype")
 	return dir
+}
+
+// linkModules makes packages from npm available in a project.
+func (s tools) linkModules(t *testing.T, project string, names ...string) {
+	for _, name := range names {
+		must.Succeed(t, os.Symlink(filepath.Join(s.nodeModules, name), filepath.Join(project, "node_modules", name)))
+	}
 }
 
 // typescript returns a copy of sdk/typescript that has its tools.

@@ -14,7 +14,8 @@ export type Turn = { user: string; thread: string; id: string };
 export const pawl = new Pawl();
 
 const credit = pawl.action("credit.create", {
-  perform: (call, { account, amount }: Credit) => billing.createCredit(call.key, account, amount),
+  details: Credit,
+  perform: (call, { account, amount }) => billing.createCredit(call.key, account, amount),
 });
 
 /** Asks for approval in the user's name, and creates the credit if it is approved and hasn't run yet. */

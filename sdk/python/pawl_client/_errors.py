@@ -54,7 +54,8 @@ class Problem(Exception):
     @property
     def is_provisional(self) -> bool:
         """Whether Pawl rejected this attempt, but another process can still start the approved action."""
-        return self.type == "not-confirmed" and self.reason in ("precheck", "unknown_kind", "invalid")
+        reasons = ("precheck", "unknown_kind", "invalid", "unapproved", "session_changed")
+        return self.type == "not-confirmed" and self.reason in reasons
 
     @property
     def is_unsupported(self) -> bool:

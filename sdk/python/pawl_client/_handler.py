@@ -6,7 +6,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any, Generic, Literal
 
 from ._clock import Stopwatch
-from ._errors import Invalid, Misconfigured
+from ._errors import Misconfigured
 from ._json import JSON
 from ._signature import read_signature
 from ._types import Value
@@ -117,25 +117,27 @@ class Handler:
         self.find_is_async = find is not None and _is_async(find)
         self.has_async = self.perform_is_async or self.find_is_async
         self._signatures = [read_signature(function) for function in functions]
-        self._valid_keys: frozenset[str] | None = None  # caches the last keys that passed validate_details
+        self._valid_keys: frozenset[str] | None = None  # caches the last keys that fit both functions
 
-    def validate_details(self, details: JSON) -> None:
-        """Raises Invalid unless perform and find accept these details as keyword arguments.
+    def describe_misfit(self, details: JSON, only_find: bool = False) -> str | None:
+        """Returns why perform or find can't accept these details as keyword arguments, or None if both can.
 
         Without this check, the mismatch would raise TypeError during the call, which makes the outcome unknown.
         """
         if details.keys() == self._valid_keys:
-            return
+            return None
         try:
-            for signature in self._signatures:
+            for signature in self._signatures[1:] if only_find else self._signatures:
                 signature.bind(None, **details)
         except TypeError:
             parameters = ", ".join(signature.parameters)
-            raise Invalid(
+            return (
                 f"the details don't fit a function of {self.kind}, which takes ({parameters}); "
                 "it gets the call first, and then each detail as a keyword argument"
-            ) from None
-        self._valid_keys = frozenset(details)
+            )
+        if not only_find:
+            self._valid_keys = frozenset(details)
+        return None
 
 
 def _is_async(function: Function) -> bool:

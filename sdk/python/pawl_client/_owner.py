@@ -8,13 +8,13 @@ from collections.abc import Callable
 
 from ._caller import Caller
 from ._clock import Backoff
-from ._errors import Invalid, Problem
+from ._errors import Problem
 from ._handler import Handler
 from ._json import JSON, agrees
 from ._result import NEVER_STARTED, PENDING, PROVIDER_ID, was_released
 from ._session import log
 from ._shapes import is_operation, is_task
-from ._task import Task, look_up, observe, outcome, perform
+from ._task import Task, check_stored_details, look_up, observe, outcome, perform
 
 # The number of call permits that can arrive too late to use before the owner gives up.
 MAX_LATE_PERMITS = 3
@@ -93,7 +93,9 @@ class Owner:
         """Looks up an earlier owner's call, and then reports its outcome, calls again, or escalates."""
         task, handler = self._task, self._handler
         lookup = look_up(self._caller, handler, task)
-        if lookup.status == "error" or lookup.status == "absent" and self._accepted:
+        if lookup.status == "misfit" and (not task.overdue or self._accepted):  # the provider wasn't asked
+            return self._report(outcome("unknown", f"the outcome can't be looked up: {lookup.outcome['reason']}"))
+        if lookup.status in ("error", "misfit") or lookup.status == "absent" and self._accepted:
             cause = lookup.outcome.get("reason", "it doesn't find the action that the provider has accepted")
             if task.overdue and not self._was_pending:  # an action can be pending for days, so tolerate one failure
                 return self._escalate(f"lookups still fail, and the time for provider calls is over: {cause}")
@@ -124,11 +126,8 @@ class Owner:
 
         If the permit arrives too late or its response is lost, the owner requests confirmation while the lease lasts.
         """
-        try:
-            self._handler.validate_details(self._task.details)
-        except Invalid as error:
-            log.warning("pawl: operation %s: %s", self._task.id, error)
-            return self._report(outcome("not_sent", str(error)))
+        if misfit := check_stored_details(self._handler, self._task):
+            return self._report_misfit(misfit)
         cause = None
         if self._task.call_within > 0:
             self._may_hold_permit = True
@@ -154,6 +153,14 @@ class Owner:
             if problem and problem.is_unsupported:
                 return self._finish_without_permit(cause)
             cause = problem
+
+    def _report_misfit(self, misfit: str) -> JSON:
+        """Leaves the task to another version of the application, until it is too late for any call."""
+        if not self._task.overdue:
+            return self._report(outcome("not_sent", misfit))
+        if self._maybe_called:
+            return self._escalate(f"a call may have reached the provider, and another one can't be made: {misfit}")
+        return self._report(outcome("failed", f"{NEVER_STARTED}: {misfit}"))
 
     def _request_first_permit(self) -> Problem | None:
         """Requests a permit. It prefers the idempotent /confirm, because a delayed /start would add a second permit."""

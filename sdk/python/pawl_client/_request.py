@@ -76,6 +76,7 @@ class Request:
         self._server = caller.session.server
         self._handler = handler
         self._id = "" if isinstance(id, Token) else id  # the client doesn't read a token's claims
+        self._key = {"key": self._id}
         self._grant = {"token": id.text} if isinstance(id, Token) else {"grant": id}
         self._wait = wait
         self._stopwatch = Stopwatch()
@@ -101,6 +102,8 @@ class Request:
     def ask(self, details: JSON, why: str) -> None:
         """Submits the approval request, waits for a decision, and runs the action if the server returns a grant."""
         intent = {"kind": self._handler.kind, "details": details}
+        if misfit := self._handler.describe_misfit(details):
+            return self._replay_or_reject(misfit, lambda: self._respond_if_requested(intent))
         submission = {"id": self._id, "intent": intent, "why": why, **self._identity}
         warn_of_mismatches(self._server, self._handler)
         review = None
@@ -115,8 +118,10 @@ class Request:
                 if review is None:
                     return self._deliver(Completion(waiting))
                 if review["status"] == "expired":  # resubmitting the request would renew it
-                    return self._deliver(Completion(_result.from_review(review, None)))
+                    return self._respond_with_review(review)
         except Problem as problem:
+            if problem.reason == "used_as_key":
+                return self._respond_with_started(self._key, problem)
             if problem.reason != "revoked" and problem.type != "expired":
                 raise
             return self._deliver(Completion(self._explain_refusal(problem)))
@@ -134,24 +139,73 @@ class Request:
             self._deliver(Completion(_result.waiting("expired", "the approval has just expired", operation_id)))
 
     def once(self, details: JSON) -> None:
-        intent = {"kind": self._handler.kind, "details": details}
-        warn_of_mismatches(self._server, self._handler)
-        self._run({"under": {"key": self._id}, "intent": intent, **self._identity})
+        self._run_under(self._key, details)
 
     def execute(self, details: JSON) -> None:
+        self._run_under(self._grant, details)
+
+    def _run_under(self, under: JSON, details: JSON) -> None:
         intent = {"kind": self._handler.kind, "details": details}
+        if misfit := self._handler.describe_misfit(details):
+            return self._replay_or_reject(misfit, lambda: self._respond_if_exists(under, intent))
         warn_of_mismatches(self._server, self._handler)
-        self._run({"under": self._grant, "intent": intent, **self._identity})
+        self._run({"under": under, "intent": intent, **self._identity})
 
     def status(self) -> None:
+        if review := self._fetch(self._review_path(), is_review, None):
+            self._respond_with_review(review)
+        elif not self._respond_if_started(self._key) and not self._respond_if_started(self._grant):
+            self._deliver(Completion(None))
+
+    def _replay_or_reject(self, misfit: str, respond_if_exists: Callable[[], bool]) -> None:
+        """Handles details that don't fit this version of the action. Another version may have submitted them."""
+        try:
+            exists = respond_if_exists()
+        except Problem as problem:
+            raise problem.keep_uncertain() from None
+        if not exists:
+            raise Invalid(misfit)
+
+    def _respond_if_exists(self, under: JSON, intent: JSON) -> bool:
+        """Responds with the state of a key or a grant, and reports whether it has one. It starts nothing."""
+        if "grant" in under:  # it can belong to an approval request, which runs without this call
+            return self._respond_if_requested(intent)
+        return self._respond_if_started(under, intent)
+
+    def _respond_if_requested(self, intent: JSON) -> bool:
         review = self._fetch(self._review_path(), is_review, None)
-        if review is not None:
-            result = _result.from_review(review, self._server.address.link(review))
-            return self._deliver(Completion(self._await_outcome(result, "approvals")))
-        for under in ({"key": self._id}, self._grant):
-            if operation := self._fetch("/v1/status", is_operation, {"under": under, **self._identity}):
-                return self._respond(operation)
-        self._deliver(Completion(None))
+        if review is None:
+            return self._respond_if_started(self._key, intent) or self._respond_if_started(self._grant, intent)
+        if review.get("details") != intent["details"]:
+            raise Problem("key-reused", "the ID is in use for other details, and its action may have run")
+        self._respond_with_review(review)
+        return True
+
+    def _respond_if_started(self, under: JSON, intent: JSON | None = None) -> bool:
+        operation = self._fetch_operation(under, intent)
+        if operation:
+            self._respond(operation)
+        return operation is not None
+
+    def _respond_with_started(self, under: JSON, problem: Problem) -> None:
+        """Responds with the operation that a rejection points to."""
+        self._exists_on_server = True
+        if not self._respond_if_started(under):
+            raise problem
+
+    def _respond_with_review(self, review: JSON) -> None:
+        """Responds with a request's state once it is settled or the caller's wait ends."""
+        result = _result.from_review(review, self._server.address.link(review))
+        result = self._await_outcome(result, "approvals")
+        # Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false.
+        operation = self._fetch_operation(self._key) if result.status == "refused" else None
+        if operation and operation["status"] != "failed" and operation.get("details") == review.get("details"):
+            return self._respond(operation)
+        self._deliver(Completion(result))
+
+    def _fetch_operation(self, under: JSON, intent: JSON | None = None) -> JSON | None:
+        request = {"under": under, **self._identity}
+        return self._fetch("/v1/status", is_operation, {**request, "intent": intent} if intent else request)
 
     def withdraw(self, why: str) -> None:
         if self._fetch(self._review_path(), is_review, None) is None:
@@ -165,7 +219,8 @@ class Request:
                 raise
             self._exists_on_server = True
             return self.status()
-        self._deliver(Completion(_result.from_review(review, None)))
+        self._exists_on_server = True
+        self._respond_with_review(review)
 
     def _explain_refusal(self, problem: Problem) -> Result:
         """Returns the result for a request that has ended. Only the request itself shows how, and who ended it."""
@@ -209,6 +264,8 @@ class Request:
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
                 return self._deliver(Completion(self._explain_refusal(problem)))
+            if problem.is_provisional and problem.reason == "session_changed":  # only reading the status is allowed
+                return self._respond_with_started(request["under"], problem)
             raise
         while response:
             task = Task(response.body["operation"], response.body["task"], response.stopwatch, self._id or None)

@@ -56,6 +56,16 @@ class Task:
         )
 
 
+def check_stored_details(handler: Handler, task: Task, only_find: bool = False) -> str | None:
+    """Logs and returns why a function can't accept the details that another version stored, or returns None."""
+    misfit = handler.describe_misfit(task.details, only_find)
+    if misfit is None:
+        return None
+    reason = f"{misfit}; deploy a version that accepts the approved details, or roll back"
+    log.warning("pawl: operation %s, for the ID %r: %s", task.id, task.request_id, reason)
+    return reason
+
+
 def outcome(status: str, reason: str) -> JSON:
     return {"status": status, "reason": sanitize_reason(reason)}
 
@@ -175,7 +185,7 @@ def perform(caller: Caller, handler: Handler, task: Task, on_start: Callable[[],
 
 @dataclass
 class Lookup:
-    """The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), or error."""
+    """The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), misfit, or error."""
 
     outcome: JSON
     details: JSON | None = None  # according to the provider; set only if the outcome is final
@@ -189,6 +199,8 @@ def look_up(caller: Caller, handler: Handler, task: Task) -> Lookup:
     """Runs the action's find function, which queries the provider for the outcome of an earlier call."""
     find = handler.find
     assert find is not None
+    if misfit := check_stored_details(handler, task, only_find=True):
+        return Lookup(outcome("misfit", misfit))
     # Pass a copy, so that find can't modify the approved details that its result is compared with.
     details = copy.deepcopy(task.details)
     invocation = Invocation(

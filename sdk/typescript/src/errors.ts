@@ -69,7 +69,8 @@ export class Problem extends Error {
 
   /** Whether Pawl rejected this attempt, but another process can still start the approved action. */
   get isProvisional(): boolean {
-    return this.is("not-confirmed") && ["precheck", "unknown_kind", "invalid"].includes(this.reason);
+    const reasons = ["precheck", "unknown_kind", "invalid", "unapproved", "session_changed"];
+    return this.is("not-confirmed") && reasons.includes(this.reason);
   }
 
   /** Whether Pawl itself responded that it doesn't have the endpoint. A proxy's 404 doesn't qualify. */

@@ -3,6 +3,8 @@
 import { brand } from "./brand.js";
 import type { Stopwatch } from "./clock.js";
 import { Invalid, Misconfigured } from "./errors.js";
+import type { Details } from "./json.js";
+import { describeMismatch, isSchema, type Schema } from "./schema.js";
 import { failed, pending } from "./statuses.js";
 
 /** The first argument of an action's perform and find functions. */
@@ -26,6 +28,12 @@ export interface Call {
  * counts as a success, so use a RecordHandler if the provider can return a failure.
  */
 export interface Handler<D, V> {
+  /**
+   * The schema of the details, from Zod, Valibot, ArkType, or another Standard Schema library. Unless it accepts the
+   * details unchanged, a new request throws Invalid, and neither perform nor find is called for a stored one. Without
+   * it, they get whatever an earlier version of your application requested.
+   */
+  details?: Schema<D>;
   /**
    * Calls the provider once, and returns the result only if the action succeeded. It throws Refused or NotSent if
    * nothing happened, and Pending if the provider hasn't finished. After any other error, the outcome is unknown.
@@ -52,7 +60,7 @@ export interface Handler<D, V> {
 type Finding<D, V> = Found<V> | { [Field in keyof D]: unknown } | undefined | null;
 
 /** Like Handler, but perform and find return the provider's record, of type R, and outcome interprets it. */
-export interface RecordHandler<D, R, V> extends Pick<Handler<D, V>, "timeoutMs" | "idempotent"> {
+export interface RecordHandler<D, R, V> extends Pick<Handler<D, V>, "details" | "timeoutMs" | "idempotent"> {
   /**
    * Calls the provider once, and returns its record. It throws Refused or NotSent if nothing happened. After any other
    * error, the outcome is unknown.
@@ -167,5 +175,17 @@ export class Kind {
     if (!(this.timeoutMs > 0 && this.timeoutMs <= maxTimeoutMs)) {
       throw new Misconfigured(`timeoutMs for ${name} must be positive, and at most a week`);
     }
+  }
+
+  /** Whether the handler has a details property that isn't a schema, and is therefore ignored. */
+  get ignoresDetails(): boolean {
+    return this.handler.details !== undefined && !isSchema(this.handler.details);
+  }
+
+  /** Returns why the action's schema doesn't accept these details, or undefined if it does, or there is none. */
+  async describeMisfit(details: Details): Promise<string | undefined> {
+    const schema = this.handler.details;
+    const mismatch = isSchema(schema) ? await describeMismatch(schema, details) : undefined;
+    return mismatch && `the details don't fit the schema of ${this.name}: ${mismatch}`;
   }
 }

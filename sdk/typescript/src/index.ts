@@ -5,7 +5,7 @@
 // with the same ID doesn't run the action twice.
 //
 //   const pawl = new Pawl();
-//   const refund = pawl.action("refund.create", { perform: createRefund, find: findRefund, outcome });
+//   const refund = pawl.action("refund.create", { details: Details, perform: createRefund, find: findRefund, outcome });
 //   const result = await refund.ask("refund-17", { order: "17", amount: "250.00" }, { user: "alice" });
 //
 // Run at least one worker (Pawl.worker) to start actions that are approved later, and to recover from crashes.
@@ -19,3 +19,4 @@ export type { Call, Handler, RecordHandler } from "./handler.js";
 export { Done, Found, NotSent, Pending, Refused } from "./handler.js";
 export type { Recorded } from "./recorded.js";
 export type { Reason, Result } from "./result.js";
+export type { Schema } from "./schema.js";

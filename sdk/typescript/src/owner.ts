@@ -16,7 +16,7 @@ import {
 } from "./result.js";
 import type { Session } from "./session.js";
 import { isOperation, isTask } from "./shapes.js";
-import { lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
+import { checkStoredDetails, lookUp, observe, outcome, perform, Task, type TaskBody } from "./task.js";
 
 /** The number of call permits that can arrive too late to use before the owner gives up. */
 const maxLatePermits = 3;
@@ -101,7 +101,10 @@ export class Owner {
     const { overdue, attempt, intent } = this.#task.terms;
     const lookup = await lookUp(this.#session, this.#kind, this.#task);
     const { status, reason = "" } = lookup.outcome;
-    if (status === "error" || (status === "absent" && this.#accepted)) {
+    if (status === "misfit" && (!overdue || this.#accepted)) {
+      return this.#report(outcome("unknown", `the outcome can't be looked up: ${reason}`)); // the provider wasn't asked
+    }
+    if (status === "error" || status === "misfit" || (status === "absent" && this.#accepted)) {
       const cause = reason || "it doesn't find the action that the provider has accepted";
       // An action can be pending for days, so tolerate one failure.
       if (overdue && !this.#wasPending) {
@@ -137,6 +140,8 @@ export class Owner {
    * If the permit arrives too late or its response is lost, the owner requests confirmation while the lease lasts.
    */
   async #permitAndCall(): Promise<Operation> {
+    const misfit = await checkStoredDetails(this.#session, this.#kind, this.#task);
+    if (misfit) return this.#reportMisfit(misfit);
     let cause: Problem | undefined;
     if ((this.#task.terms.call_within_ms ?? 0) > 0) this.#mayHoldPermit = true;
     else cause = await this.#requestFirstPermit();
@@ -163,6 +168,15 @@ export class Owner {
       if (problem?.isUnsupported) return this.#finishWithoutPermit(cause);
       cause = problem;
     }
+  }
+
+  /** Leaves the task to another version of the application, until it is too late for any call. */
+  #reportMisfit(misfit: string): Promise<Operation> {
+    if (!this.#task.terms.overdue) return this.#report(outcome("not_sent", misfit));
+    if (this.#maybeCalled) {
+      return this.#escalate(`a call may have reached the provider, and another one can't be made: ${misfit}`);
+    }
+    return this.#report(outcome("failed", `${neverStarted}: ${misfit}`));
   }
 
   /** Requests a permit. It prefers the idempotent /confirm, because a delayed /start would add a second permit. */

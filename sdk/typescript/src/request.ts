@@ -19,6 +19,7 @@ import {
   wasReleased,
   withDecider,
 } from "./result.js";
+import { areEqual } from "./schema.js";
 import type { Session } from "./session.js";
 import { warnOfMismatches } from "./settings.js";
 import { grantOrReview, isOperation, isReview, isTask, type Shape } from "./shapes.js";
@@ -41,6 +42,9 @@ export interface RequestOptions {
   signal?: AbortSignal;
 }
 
+type Under = { key: string } | { grant: string } | { token: string };
+type Intent = { kind: string; details: Details };
+
 /** A signed grant, which identifies a request instead of an ID. */
 export class Token {
   constructor(readonly text: string) {}
@@ -59,7 +63,7 @@ export class Request {
   readonly #session: Session;
   readonly #kind: Kind;
   readonly #id: string; // empty for a token, whose claims the client doesn't read
-  readonly #grant: { token: string } | { grant: string };
+  readonly #grant: Under;
   readonly #caller: { principal: string; tenant?: string } | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #waitMs: number;
@@ -126,6 +130,8 @@ export class Request {
   async ask(details: Details, why: string | undefined): Promise<void> {
     const { server } = this.#session;
     const submission = { id: this.#id, intent: { kind: this.#kind.name, details }, why, caller: this.#caller };
+    const misfit = await this.#kind.describeMisfit(details);
+    if (misfit) return replayOrReject(misfit, this.#respondIfRequested(submission.intent));
     await warnOfMismatches(this.#session, this.#kind);
     let review: Review | undefined;
     try {
@@ -135,11 +141,12 @@ export class Request {
         if (!isReview(body)) break;
         const path = `/v1/approvals/${body.operation_id}`;
         review = await this.#poll<Review>(path, isReview, (r) => r.status !== "waiting");
-        // Resubmitting an expired request would renew it.
-        if (!review || review.status === "expired") return this.#resolve(fromReview(review ?? body, server.url));
+        if (!review) return this.#resolve(fromReview(body, server.url));
+        if (review.status === "expired") return await this.#respondWithReview(review); // resubmitting would renew it
       }
     } catch (error) {
       const problem = asProblem(error);
+      if (problem.reason === "used_as_key") return this.#respondWithStarted({ key: this.#id }, problem);
       if (problem.reason !== "revoked" && !problem.is("expired")) throw problem;
       return this.#resolve(await this.#explainRefusal(problem));
     }
@@ -158,29 +165,71 @@ export class Request {
     }
   }
 
-  async once(details: Details): Promise<void> {
-    await warnOfMismatches(this.#session, this.#kind);
-    const intent = { kind: this.#kind.name, details };
-    return this.#runAction({ under: { key: this.#id }, intent, caller: this.#caller });
+  once(details: Details): Promise<void> {
+    return this.#runUnder({ key: this.#id }, details);
   }
 
-  async execute(details: Details): Promise<void> {
-    await warnOfMismatches(this.#session, this.#kind);
+  execute(details: Details): Promise<void> {
+    return this.#runUnder(this.#grant, details);
+  }
+
+  async #runUnder(under: Under, details: Details): Promise<void> {
     const intent = { kind: this.#kind.name, details };
-    return this.#runAction({ under: this.#grant, intent, caller: this.#caller });
+    const misfit = await this.#kind.describeMisfit(details);
+    if (misfit) {
+      // A grant can belong to an approval request, which runs without this call.
+      const exists = "grant" in under ? this.#respondIfRequested(intent) : this.#respondIfStarted(under, intent);
+      return replayOrReject(misfit, exists);
+    }
+    await warnOfMismatches(this.#session, this.#kind);
+    return this.#runAction({ under, intent, caller: this.#caller });
   }
 
   async status(): Promise<void> {
     const review = await this.#fetchReview();
-    if (review) {
-      const read = (body: Review) => fromReview(body, this.#session.server.url);
-      return this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
+    if (review) return this.#respondWithReview(review);
+    const exists = (await this.#respondIfStarted({ key: this.#id })) || (await this.#respondIfStarted(this.#grant));
+    if (!exists) this.#resolve(undefined);
+  }
+
+  async #respondIfRequested(intent: Intent): Promise<boolean> {
+    const review = await this.#fetchReview();
+    if (!review) {
+      return (await this.#respondIfStarted({ key: this.#id }, intent)) || this.#respondIfStarted(this.#grant, intent);
     }
-    for (const under of [{ key: this.#id }, this.#grant]) {
-      const operation = await this.#fetch<Operation>("/v1/status", isOperation, { under, caller: this.#caller });
-      if (operation) return this.#respond(operation);
+    if (!areEqual(review.details, intent.details)) {
+      throw new Problem("key-reused", "the ID is in use for other details, and its action may have run");
     }
-    this.#resolve(undefined);
+    await this.#respondWithReview(review);
+    return true;
+  }
+
+  async #respondIfStarted(under: Under, intent?: Intent): Promise<boolean> {
+    const operation = await this.#fetchOperation(under, intent);
+    if (operation) this.#respond(operation);
+    return operation !== undefined;
+  }
+
+  /** Responds with the operation that a rejection points to. */
+  async #respondWithStarted(under: Under, problem: Problem): Promise<void> {
+    this.#existsOnServer = true;
+    if (!(await this.#respondIfStarted(under))) throw problem;
+  }
+
+  /** Responds with a request's state once it is settled or the caller's wait ends. */
+  async #respondWithReview(review: Review): Promise<void> {
+    const read = (body: Review) => fromReview(body, this.#session.server.url);
+    const result = await this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
+    // Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false.
+    const operation = result.status === "refused" ? await this.#fetchOperation({ key: this.#id }) : undefined;
+    if (operation && operation.status !== "failed" && areEqual(operation.details, review.details)) {
+      return this.#respond(operation);
+    }
+    this.#resolve(result);
+  }
+
+  #fetchOperation(under: Under, intent?: Intent): Promise<Operation | undefined> {
+    return this.#fetch("/v1/status", isOperation, { under, intent, caller: this.#caller });
   }
 
   async withdraw(why: string | undefined): Promise<void> {
@@ -191,7 +240,8 @@ export class Request {
     try {
       const withdrawal = { id: this.#id, why, caller: this.#caller };
       const { body } = await server.send<Review>("/v1/withdrawals", withdrawal, { shape: isReview });
-      this.#resolve(fromReview(body, server.url));
+      this.#existsOnServer = true;
+      await this.#respondWithReview(body);
     } catch (error) {
       if (asProblem(error).reason !== "used") throw error;
       this.#existsOnServer = true;
@@ -236,7 +286,7 @@ export class Request {
     return headers;
   }
 
-  async #runAction(request: object): Promise<void> {
+  async #runAction(request: { under: Under; intent: Intent; caller: unknown }): Promise<void> {
     if (this.#stoppedWaiting) return;
     // start requests the call permit (the record that a provider call may be sent) along with the admission. An older
     // server can't resend a task whose response was lost, so that permit would leave the outcome unknown. An action
@@ -250,6 +300,9 @@ export class Request {
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
       if (problem.reason === "revoked") return this.#resolve(await this.#explainRefusal(problem));
+      if (problem.isProvisional && problem.reason === "session_changed") {
+        return this.#respondWithStarted(request.under, problem); // only reading the status is allowed
+      }
       throw problem;
     }
     while (response) {
@@ -331,18 +384,19 @@ export class Request {
       this.#resolve(result);
     } else if (!this.#awaitsOutcome) {
       this.#awaitsOutcome = true;
-      this.#runInBackground(this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, read));
+      const outcome = this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, read);
+      this.#runInBackground(outcome.then(this.#resolve));
     }
   }
 
-  async #awaitOutcome<Body>(path: string, shape: Shape, result: Result, read: (body: Body) => Result): Promise<void> {
+  async #awaitOutcome<Body>(path: string, shape: Shape, result: Result, read: (body: Body) => Result): Promise<Result> {
     let latest = result;
     const isDone = (body: Body) => {
       latest = read(body);
       return isSettled(latest);
     };
     if (!isSettled(latest)) await this.#poll(path, shape, isDone);
-    this.#resolve(latest);
+    return latest;
   }
 
   /** Returns how much longer the caller will wait. */
@@ -375,6 +429,14 @@ export class Request {
     }
     return undefined;
   }
+}
+
+/** Handles details that don't fit this version of the action. Another version may have submitted them. */
+async function replayOrReject(misfit: string, respondedIfExists: Promise<boolean>): Promise<void> {
+  const exists = await respondedIfExists.catch((error) => {
+    throw asProblem(error).keepUncertain();
+  });
+  if (!exists) throw new Invalid(misfit);
 }
 
 function checkName(what: string, name: unknown): void {

@@ -47,7 +47,13 @@ const disagreement =
   "or may have happened twice. Check it at the provider. Recorded outcome: ";
 
 export type Outcome = { status: string; result?: string; reason?: string };
-export type Operation = Outcome & { id: string; kind: string; result_base64?: string; duplicate_suspected?: boolean };
+export type Operation = Outcome & {
+  id: string;
+  kind: string;
+  details?: unknown;
+  result_base64?: string;
+  duplicate_suspected?: boolean;
+};
 /** The API's representation of an approval request. */
 export type Review = Operation & {
   operation_id: string;

@@ -65,6 +65,15 @@ export class Task {
   }
 }
 
+/** Logs and returns why the action can't accept the details that another version stored, or returns undefined. */
+export async function checkStoredDetails(session: Session, kind: Kind, task: Task): Promise<string | undefined> {
+  const misfit = await kind.describeMisfit(task.terms.intent.details);
+  if (!misfit) return undefined;
+  const reason = `${misfit}; deploy a version that accepts the approved details, or roll back`;
+  session.warn(`operation ${task.id}, for the ID ${JSON.stringify(task.requestId)}: ${reason}`);
+  return reason;
+}
+
 export function outcome(status: string, reason: string): Outcome {
   return { status, reason: sanitizeReason(reason) };
 }
@@ -216,13 +225,15 @@ async function interpretPerform(session: Session, kind: Kind, task: Task, comple
 }
 
 /**
- * The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), or error. A final outcome
- * includes the details according to the provider.
+ * The result of a lookup. The status is succeeded, failed, unknown, absent (no such call), misfit, or error. A final
+ * outcome includes the details according to the provider.
  */
 export type Lookup = { outcome: Outcome; details?: Details };
 
 /** Runs the action's find function, which queries the provider for the outcome of an earlier call. */
 export async function lookUp(session: Session, kind: Kind, task: Task): Promise<Lookup> {
+  const misfit = await checkStoredDetails(session, kind, task);
+  if (misfit) return { outcome: outcome("misfit", misfit) };
   if (task.timeLeftMs() <= 0) return { outcome: outcome("error", "no time was left for find") };
   // Pass a copy, so that find can't modify the approved details that its result is compared with.
   const details = structuredClone(task.terms.intent.details);

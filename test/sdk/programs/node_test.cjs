@@ -263,7 +263,8 @@ test("the status check doesn't consume the result", async (t) => {
 
 function lookUpRecord(name, record) {
   const { lookUp } = require("./node_modules/pawl-client/dist/task.js");
-  const kind = { name, timeoutMs: 1000, warnedStatuses: new Set(), handler: { find: () => record } };
+  const handler = { find: () => record };
+  const kind = { name, timeoutMs: 1000, warnedStatuses: new Set(), handler, describeMisfit() {} };
   const task = { timeLeftMs: () => 1000, terms: { caller: {}, intent: { details: { amount: 5 } } } };
   return lookUp({ warn() {} }, kind, task);
 }

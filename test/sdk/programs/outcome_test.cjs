@@ -33,7 +33,7 @@ function newRecord(provider, fields) {
 }
 
 function runFind(value, outcome) {
-  const kind = { name: "refund.create", timeoutMs: 1000, handler: { find: () => value, outcome } };
+  const kind = { name: "refund.create", timeoutMs: 1000, handler: { find: () => value, outcome }, describeMisfit() {} };
   const task = { timeLeftMs: () => 1000, terms: { caller: {}, intent: { details: { amount: 5 } } } };
   return lookUp({ warn() {}, logHandlerError() {} }, kind, task);
 }

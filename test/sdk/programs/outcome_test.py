@@ -54,7 +54,7 @@ def new_record(provider: str, fields: dict[str, Any]) -> object:
 
 
 def run_find(value: object, outcome: Any) -> Lookup:
-    handler = Handler("refund.create", lambda call: None, lambda call: None, 1, False, outcome)
+    handler = Handler("refund.create", lambda call: None, lambda call, **details: None, 1, False, outcome)
     return look_up(mock.Mock(run=lambda *_: Completion(value)), handler, mock.Mock(details=DETAILS))
 
 

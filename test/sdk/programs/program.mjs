@@ -36,13 +36,29 @@ async function askProvider(kind, name, { key, user, tenant, requestId }, details
   }
 }
 
-function open({ client, server, token, kinds, find, idempotent }) {
+/** Returns the schema of an action that declares fields, and what its functions read from the details. */
+async function declare(fields) {
+  if (!fields) return { read: (details) => details };
+  const { z } = await import("zod");
+  const shape = fields.map((field) => [
+    field.replace("?", ""),
+    field.endsWith("?") ? z.string().optional() : z.string(),
+  ]);
+  return {
+    schema: z.object(Object.fromEntries(shape)),
+    read: (details) => Object.fromEntries(shape.map(([name]) => [name, details[name]])),
+  };
+}
+
+async function open({ client, server, token, kinds, fields, find, idempotent }) {
+  const { schema, read } = await declare(fields);
   const pawl = new Pawl({ server, token });
   const actions = {};
   for (const kind of kinds) {
     actions[kind] = pawl.action(kind, {
-      perform: (call, details) => askProvider(kind, "perform", call, details),
-      find: find ? (call, details) => askProvider(kind, "find", call, details) : undefined,
+      details: schema,
+      perform: (call, details) => askProvider(kind, "perform", call, read(details)),
+      find: find ? (call, details) => askProvider(kind, "find", call, read(details)) : undefined,
       idempotent,
     });
   }

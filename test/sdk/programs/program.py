@@ -9,6 +9,7 @@ import queue
 import sys
 import threading
 from concurrent.futures import Future
+from inspect import Parameter, Signature
 from typing import Any
 
 import pawl_client
@@ -62,14 +63,21 @@ def follow(reply: Message) -> Any:
     return reply.get("value")
 
 
-def function(kind: str, name: str) -> Any:
+def function(kind: str, name: str, fields: list[str] | None) -> Any:
     def ordinary(call: Call, **details: Any) -> Any:
         return follow(ask_provider(kind, name, call, details).result())
 
     async def asynchronous(call: Call, **details: Any) -> Any:
         return follow(await asyncio.wrap_future(ask_provider(kind, name, call, details)))
 
-    return asynchronous if IS_ASYNC else ordinary
+    chosen: Any = asynchronous if IS_ASYNC else ordinary
+    if fields:
+        parameters = [Parameter("call", Parameter.POSITIONAL_ONLY)]
+        for field in fields:
+            default = None if field.endswith("?") else Parameter.empty
+            parameters.append(Parameter(field.rstrip("?"), Parameter.KEYWORD_ONLY, default=default))
+        chosen.__signature__ = Signature(parameters)
+    return chosen
 
 
 def begin(command: Message) -> Any:
@@ -78,9 +86,9 @@ def begin(command: Message) -> Any:
     if do == "open":
         pawl = clients[name] = Pawl(command["server"], command["token"])
         for kind in command["kinds"]:
-            find = function(kind, "find") if command["find"] else None
+            find = function(kind, "find", command.get("fields")) if command["find"] else None
             register = pawl.action(kind, find=find, idempotent=command["idempotent"])
-            actions[name, kind] = register(function(kind, "perform"))
+            actions[name, kind] = register(function(kind, "perform", command.get("fields")))
         return None
     if do == "worker":
         clients[name].worker()
