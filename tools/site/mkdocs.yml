@@ -47,6 +47,7 @@ nav:
       - docs/guides/notifications.md
       - docs/guides/write-a-handler.md
       - docs/guides/test-a-handler.md
+      - docs/guides/change-an-action.md
       - docs/guides/signed-grants.md
       - docs/guides/same-transaction.md
       - docs/guides/providers.md
