@@ -119,8 +119,10 @@ func taskOf(body api.Task, err error) (Task, error) {
 	}
 	id, err := uuid.Parse(t.Operation.ID)
 	t.call = core.Call{
-		Attempt:   t.Attempt,
-		Operation: driver.Operation{ID: id, Intent: intent, Caller: driver.Caller(t.Caller)},
+		Attempt: t.Attempt,
+		Operation: driver.Operation{
+			ID: id, Use: driver.Use{Name: body.Task.RequestID}, Intent: intent, Caller: driver.Caller(t.Caller),
+		},
 	}
 	return t, err
 }

@@ -28,7 +28,7 @@ func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error 
 	}
 	return rules.Refused(rules.ReasonUnapproved,
 		"the kind %s has a rule for approvals, so this request started nothing; "+
-			"first request approval with %s, and keep the same ID",
+			"first request approval with %s, and keep the same ID and details",
 		rules.Quoted(kind), call.For(audience.Of(ctx)))
 }
 

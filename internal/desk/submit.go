@@ -46,7 +46,7 @@ func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.Operat
 		return req.ID, err
 	}
 	// Under any other rule, an approver decides, and is warned about the earlier operation.
-	if r, _ := d.rules.ruleFor(req.Intent); r.Free {
+	if r, noRule := d.rules.ruleFor(req.Intent); r.Free || noRule != nil {
 		if err := d.rejectIfRanAsKey(ctx, req); err != nil {
 			return req.ID, err
 		}

@@ -66,7 +66,7 @@ func Misfit(op driver.Operation, cause error) Outcome {
 	if e, ok := errors.AsType[*driver.Error](cause); ok {
 		problem.Text = e.Text + advice
 	}
-	if !op.Use.IsKey() {
+	if op.Use.Name != "" {
 		problem.Text = fmt.Sprintf("request %s: %s", Quoted(op.Use.Name), problem.Text)
 	}
 	return Outcome{Type: OutcomeNotSent, Misfit: true, Reason: cause.Error() + advice, Problem: problem}

@@ -122,6 +122,37 @@ func TestDeployCausesNoHarm(t *testing.T) {
 	}
 }
 
+// After the first rule is added, an approver denies the repeat of an action that has already run under a key.
+func TestDenialDoesNotHideAKeyedAction(t *testing.T) {
+	t.Parallel()
+	s := requireTools(t)
+	binary := releasedtest.BuildCurrent(t)
+	for _, l := range s.languages(t, s.newProject(t)) {
+		if l.name == golang || l.name == pythonAsync { // package approvals tests Go, whose calls name a key or a grant
+			continue
+		}
+		kinds := map[string]kindConfig{"a.b": {rule: "none"}, "unused": {}}
+		server := must.Value(newServer(t.Context(), binary, t.TempDir(), kinds))
+		t.Cleanup(server.kill)
+		d := newDeployment(t, server, l, "a.b", appChanges()["add the first rule"])
+		failure := d.playPhase(0, func(d *deployment) {
+			d.want(d.app.do(d.submit(0, "17")), "done")
+			server.kill()
+			d.check(server.configure("sqlite:pawl.db", map[string]kindConfig{"a.b": {}}))
+			d.check(server.start())
+			repeat := d.submit(1, "17")
+			d.want(d.app.do(repeat), "waiting")
+			d.check(d.answer("bob", "17", false))
+			for _, repeat.Do = range []string{"ask", "status", "execute", "withdraw"} {
+				d.want(d.app.do(repeat), "done")
+			}
+		})
+		if failure != nil {
+			t.Errorf("%s: %v", l.name, failure)
+		}
+	}
+}
+
 func newDeployment(t *testing.T, s *server, l language, kind string, versions [2]appVersion) *deployment {
 	w := &fixture{
 		ctx: t.Context(), language: l, server: s, http: &http.Client{}, kind: kind,
@@ -195,6 +226,10 @@ func (d *deployment) playPhase(version int, play func(*deployment)) (failure any
 	d.app.do(command{Do: "close"})
 	d.checkCalls()
 	d.checkSecrets(p.log.String())
+	cantRead := !slices.Contains(v.fields, "amount") && d.billing == nil
+	if cantRead && !strings.Contains(p.log.String(), d.requestID("waiting")) {
+		d.failf("no warning names the request that this version can't run:\n%s", p.log.String())
+	}
 	return nil
 }
 

@@ -197,11 +197,16 @@ class Request:
         """Responds with a request's state once it is settled or the caller's wait ends."""
         result = _result.from_review(review, self._server.address.link(review))
         result = self._await_outcome(result, "approvals")
-        # Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false.
-        operation = self._fetch_operation(self._key) if result.status == "refused" else None
-        if operation and operation["status"] != "failed" and operation.get("details") == review.get("details"):
-            return self._respond(operation)
-        self._deliver(Completion(result))
+        if result.status != "refused" or not self._respond_if_ran_as_key(review.get("details")):
+            self._deliver(Completion(result))
+
+    def _respond_if_ran_as_key(self, details: JSON | None) -> bool:
+        """Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false."""
+        operation = self._fetch_operation(self._key)
+        if not operation or operation["status"] == "failed" or operation.get("details") != details:
+            return False
+        self._respond(operation)
+        return True
 
     def _fetch_operation(self, under: JSON, intent: JSON | None = None) -> JSON | None:
         request = {"under": under, **self._identity}
@@ -263,6 +268,8 @@ class Request:
             if problem.operation:  # an earlier request started it
                 return self._respond(problem.operation)
             if problem.reason == "revoked":
+                if self._id and self._respond_if_ran_as_key(request["intent"]["details"]):
+                    return
                 return self._deliver(Completion(self._explain_refusal(problem)))
             if problem.is_provisional and problem.reason == "session_changed":  # only reading the status is allowed
                 return self._respond_with_started(request["under"], problem)

@@ -220,12 +220,15 @@ export class Request {
   async #respondWithReview(review: Review): Promise<void> {
     const read = (body: Review) => fromReview(body, this.#session.server.url);
     const result = await this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
-    // Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false.
-    const operation = result.status === "refused" ? await this.#fetchOperation({ key: this.#id }) : undefined;
-    if (operation && operation.status !== "failed" && areEqual(operation.details, review.details)) {
-      return this.#respond(operation);
-    }
-    this.#resolve(result);
+    if (result.status !== "refused" || !(await this.#respondIfRanAsKey(review.details))) this.#resolve(result);
+  }
+
+  /** Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false. */
+  async #respondIfRanAsKey(details: unknown): Promise<boolean> {
+    const operation = await this.#fetchOperation({ key: this.#id });
+    if (!operation || operation.status === "failed" || !areEqual(operation.details, details)) return false;
+    this.#respond(operation);
+    return true;
   }
 
   #fetchOperation(under: Under, intent?: Intent): Promise<Operation | undefined> {
@@ -299,7 +302,10 @@ export class Request {
       this.#session.releaseRecoveryHold(this);
       const problem = asProblem(error);
       if (problem.operation) return this.#respond(problem.operation); // an earlier request started it
-      if (problem.reason === "revoked") return this.#resolve(await this.#explainRefusal(problem));
+      if (problem.reason === "revoked") {
+        if (this.#id && (await this.#respondIfRanAsKey(request.intent.details))) return;
+        return this.#resolve(await this.#explainRefusal(problem));
+      }
       if (problem.isProvisional && problem.reason === "session_changed") {
         return this.#respondWithStarted(request.under, problem); // only reading the status is allowed
       }
