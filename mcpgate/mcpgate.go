@@ -26,6 +26,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -75,6 +76,10 @@ type Options struct {
 	Console string       // the URL of Pawl's console, so that the agent can tell the user where to approve
 	Logger  *slog.Logger // the default is slog.Default
 
+	// HTTP replaces the HTTP client that [Connect] uses, for example to add a client certificate. To renew a
+	// short-lived token, use a client that sets the Authorization header, as oauth2.NewClient does, and pass no token.
+	HTTP *http.Client
+
 	// AlwaysFree lists tools that are exempt from approval even if their DestructiveHint is true. It can't contain
 	// patterns, or tools that are in Kinds or Refused.
 	AlwaysFree []string
@@ -118,7 +123,7 @@ func New(ctx context.Context, server *mcp.Server, gate *pawl.Gate, desk *approva
 // bearer token needs the execute permission. If calls have callers (see Options.Caller), it also needs the on_behalf
 // and audit permissions.
 func Connect(ctx context.Context, server *mcp.Server, url, token string, o Options) (io.Closer, error) {
-	backend, err := remote.New(url, token, nil, nil)
+	backend, err := remote.New(url, token, o.HTTP, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"math"
-	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -69,7 +68,9 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 	}
 	display.Eprintf("pawl: waiting for approval; to give it, run: pawl approve %s%s\n",
 		id, formatFlag("tenant", c.Tenant)+c.selection())
-	c.printLink(waiting.Link)
+	if page := c.resolveLink(waiting.Link); page != "" {
+		display.Eprintf("pawl: or open %s\n", page)
+	}
 	if c.Wait < 0 {
 		return rules.KeepUncertain(driver.Errorf(driver.ErrInvalid, "--wait is %v; it must not be negative", c.Wait))
 	}
@@ -122,19 +123,6 @@ func (c *runCommand) checkDerivedID(ctx context.Context, b backend, ours api.Ask
 		"the same command was requested in %q with another --why, and that request has the status %s; "+
 			"this run started nothing; if it is the same action, add --grant %s; "+
 			"if it is another one, add --grant with a new ID", stored.Directory, stored.Status, ours.ID)
-}
-
-// printLink prints the address of the request's page, if the server has a console. link can be relative to the server.
-func (c *runCommand) printLink(link string) {
-	server, _ := c.serverURL() // withBackend has checked it
-	base, err := url.Parse(server)
-	if err != nil || link == "" {
-		return
-	}
-	base.User = nil
-	if page, err := base.Parse(link); err == nil {
-		display.Eprintf("pawl: or open %s\n", page.String())
-	}
 }
 
 // checkApprovedCommand rejects a grant whose approval request specifies a different command. id is the grant ID or the

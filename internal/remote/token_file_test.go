@@ -1,0 +1,37 @@
+package remote
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+)
+
+func TestTokenFileKeepsTheLastToken(t *testing.T) {
+	const server = "https://pawl.example"
+	path := filepath.Join(t.TempDir(), "token")
+	write := func(text string) { must.Succeed(t, os.WriteFile(path, []byte(text), 0o600)) }
+	for _, state := range []string{"missing", "empty"} {
+		if _, err := NewWithTokenFile(server, path); !errors.Is(err, driver.ErrMisconfigured) {
+			t.Errorf("a file that is %s at first: got %v", state, err)
+		}
+		write("\n")
+	}
+	write("first")
+	c := must.Value(NewWithTokenFile(server, path))
+	for _, step := range []struct{ text, want string }{
+		{text: "first", want: "first"}, {text: "second\r\n", want: "second"}, {text: "", want: "second"},
+	} {
+		write(step.text)
+		if got := c.currentToken(); got != step.want {
+			t.Errorf("with %q in the file, the token is %q", step.text, got)
+		}
+	}
+	must.Succeed(t, os.Remove(path))
+	if got := c.currentToken(); got != "second" {
+		t.Errorf("without the file, the token is %q", got)
+	}
+}
