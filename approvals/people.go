@@ -15,6 +15,10 @@ type People struct {
 	// Roles maps each role to the groups that have it. A user's groups come from pawl.Caller.Scopes and
 	// service.Credential.Groups.
 	Roles map[string][]string
+	// Domain is the domain of your users' email addresses, such as example.com. If it is set, a rule that forbids
+	// self-approval rejects a new request whose requester is neither in List nor an address at Domain. It also rejects
+	// an approval unless the approver's principal, credential, or entry has an address there.
+	Domain string
 }
 
 // Person is one user in [People]. All of the user's names count as one approver, so the user can't use an alias to
@@ -37,7 +41,8 @@ type Person struct {
 // SetPeople replaces the user directory. You can call it at any time. Give all instances the same directory. When you
 // remove a user, also call [Desk.Void].
 //
-// SetPeople returns ErrMisconfigured if a name is invalid, or if two users in a tenant have names that look alike.
+// SetPeople returns ErrMisconfigured if a name or the domain is invalid, or if two users in a tenant have names that
+// look alike.
 func (d *Desk) SetPeople(p People) error {
 	var list []desk.ListedUser
 	for _, person := range p.List {
@@ -45,6 +50,9 @@ func (d *Desk) SetPeople(p People) error {
 	}
 	people, err := desk.NewPeople(list, p.Roles)
 	if err != nil {
+		return err
+	}
+	if people, err = people.WithDomain(p.Domain); err != nil {
 		return err
 	}
 	core.Unwrap(d).SetPeople(people)

@@ -109,6 +109,15 @@ func (v *pageContext) findEarlierCall(later requestView) (earlierCall, error) {
 // user hasn't read. The server enforces it only if the request has "previous"; otherwise, the browser does.
 func (v *pageContext) MustConfirm() bool { return v.Value("previous") != "" || v.Problem != "" }
 
+// MissingAddressDomain returns the domain at which the user lacks an email address to approve, or "".
+func (v *pageContext) MissingAddressDomain() string {
+	people := v.session.People()
+	if people.LacksAddress(driver.Caller(v.credential.Caller), v.credential.Email) {
+		return people.Domain()
+	}
+	return ""
+}
+
 // submitDecision records an approval or a denial, and redirects to the next request in the user's inbox.
 //
 // The form's "seen" field has the operation ID, a dot, and a hash of what the approver reviewed. It must refer to the

@@ -145,6 +145,11 @@ func (v *pageContext) finishAttempt(attempt signInAttempt, verifier string) erro
 			return v.hideProviderError(err)
 		}
 	}
+	if credential.Email == "" && attempt.Since == 0 { // not again for each renewal
+		v.console.backend.Log.WarnContext(v.ctx, "pawl: the identity provider sent no email address for a user, "+
+			"so only their entry in people prevents self-approval; request the scope email, or set userinfo",
+			"principal", credential.Caller.Principal)
+	}
 	claim := v.console.provider.groupsClaim()
 	if len(credential.Groups) == 0 && claim != "" {
 		distributed, _ := t.claims["_claim_names"].(map[string]any) // OpenID Connect Core 5.6.2

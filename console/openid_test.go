@@ -194,6 +194,36 @@ func TestExtraNamesBlockApproval(t *testing.T) { // [Q3]
 	})
 }
 
+func TestSignInWithoutAddressLogsAWarning(t *testing.T) {
+	withBothCookies(t, func(s *site, p *provider) {
+		p.idToken["email"] = "bob@example.com"
+		p.signIn()
+		s.wantLog("!no email address")
+		delete(p.idToken, "email")
+		p.signIn()
+		s.wantLog("WARN", "no email address")
+	})
+}
+
+func TestApproverWithoutAddressLearnsWhy(t *testing.T) { // [Q17]
+	withBothCookies(t, func(s *site, p *provider) {
+		s.ask("alice", "ticket", credit(), "")
+		must.Succeed(s, s.desk.SetPeople(approvals.People{Domain: "example.com"}))
+		p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "your email address at example.com")
+		p.idToken["email"] = "bob@example.com"
+		p.signIn().client.get("requests/{ticket}").wantText(200, "Approve this")
+	})
+}
+
+func TestUnreadableKeysAreLoggedWithTheirCause(t *testing.T) {
+	withBothCookies(t, func(s *site, p *provider) {
+		p.settings.Keys += ".missing"
+		p.reloadConsole()
+		p.signIn()
+		s.wantLog("keys.json.missing")
+	})
+}
+
 func TestExtraNamesFromUserInfo(t *testing.T) { // [Q3]
 	s := newSite(t)
 	s.ask("alice", "ticket", credit(), "")

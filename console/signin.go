@@ -103,7 +103,11 @@ func (v *pageContext) authenticate(signIn signInRecord) (credential service.Cred
 	if err == nil {
 		return credential, nil
 	}
-	v.logRejectedSignIn(strings.ReplaceAll(err.Error(), signIn.Token, "[token]"))
+	cause := err.Error()
+	if e, ok := errors.AsType[*driver.Error](err); ok && e.Cause != nil && !strings.Contains(cause, e.Cause.Error()) {
+		cause += "; cause: " + e.Cause.Error()
+	}
+	v.logRejectedSignIn(strings.ReplaceAll(cause, signIn.Token, "[token]"))
 	if errors.Is(err, driver.ErrUnavailable) {
 		return service.Credential{}, driver.Errorf(driver.ErrUnavailable, "a token can't be checked now")
 	}

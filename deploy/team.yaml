@@ -17,11 +17,14 @@ credentials:
 approvals:
   - {kind: refund.create, role: lead}
 
-# List each approver's sub at the identity provider, and the exact name that the application sends for them.
+# The application must name each requester by their address at this domain, or by a name in people.
+people_domain: example.com
+
+# List each approver by email address, with their sub at the identity provider and any second address.
 people:
-  alice: {other_names: ["SUB-OF-ALICE", alice@example.com], roles: [lead]}
-  bob: {other_names: ["SUB-OF-BOB", bob@example.com], roles: [lead]}
-  carol: {other_names: ["SUB-OF-CAROL", carol@example.com], roles: [lead]}
+  alice@example.com: {display_name: Alice, other_names: ["SUB-OF-ALICE"], roles: [lead]}
+  bob@example.com: {display_name: Bob, other_names: ["SUB-OF-BOB"], roles: [lead]}
+  carol@example.com: {display_name: Carol, other_names: ["SUB-OF-CAROL"], roles: [lead]}
 
 identity_providers:
   https://login.example.com:
@@ -31,6 +34,7 @@ identity_providers:
     rights:
       approvers: [approve]
       operators: [operate, revoke]
+      auditors: [audit]
 
 console:
   url: https://pawl.example.com/console/
@@ -39,7 +43,7 @@ console:
     client_id: pawl-console
     client_secret_file: console-client
     cookie_secret_file: console-cookie
-    request_scopes: [profile, email, groups]
+    request_scopes: [profile, email] # for Okta, add groups
     rights_claim: groups
     userinfo: true # many providers return the email address only from this endpoint
 

@@ -107,7 +107,11 @@ func (c *checkCommand) buildReport(ctx context.Context) (report server.Report, e
 		}
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the report contains the same warnings
-	return server.Check(ctx, settings)
+	report, err = server.Check(ctx, settings)
+	if err == nil && !c.PrintConfig {
+		report.Warnings = append(report.Warnings, server.ProbeIssuers(ctx, settings)...)
+	}
+	return report, err
 }
 
 // probeStore opens the store and checks that it can create operations. It adds its findings to f, and passes the counts

@@ -185,6 +185,9 @@ func TestManual_Sessions(t *testing.T) {
 			substitutions := strings.NewReplacer("/var/lib/billing/", "",
 				"FV7HBWN347XE", `"$(pawl keys list grants.keys | grep ' old ' | cut -d ' ' -f 1)"`)
 			for _, block := range blocksIn(t, page, "", "sh") {
+				if strings.Contains(block, "kubectl") { // needs a cluster
+					continue
+				}
 				for _, e := range entriesOf(block) {
 					printed := d.run(substitutions.Replace(e.typed))
 					header := regexp.MustCompile(`^[A-Z ]+\n`)

@@ -38,6 +38,7 @@ type People struct {
 	byRole       map[string][]*ListedUser // in the order of the list
 	displayNames map[string][]*ListedUser // by spelling.Fold of each display name
 	rolesByGroup map[string][]string
+	domain       string // of the users' email addresses, in lowercase; can be empty
 
 	// aliases has the list entries that each name belongs to, by spelling.Fold of the name. Unlike byName, it grants
 	// nothing, so it can also hold the names of an earlier list.
@@ -100,10 +101,12 @@ func (p *People) add(person ListedUser) error {
 	return nil
 }
 
-// WithAliasesOf returns a copy of p in which names that are aliases in previous still count as one user [Q3]. The copy
-// takes no roles or tenants from previous, and Find doesn't return its entries.
+// WithAliasesOf returns a copy of p in which names that are aliases in previous still count as one user [Q3]. If p has
+// no domain, it keeps that of previous. It takes no roles or tenants from previous, and Find doesn't return its
+// entries.
 func (p *People) WithAliasesOf(previous *People) *People {
 	merged := *p
+	merged.domain = cmp.Or(p.domain, previous.domain)
 	merged.aliases = map[string][]listKey{}
 	maps.Copy(merged.aliases, p.aliases)
 	for name, keys := range previous.aliases {

@@ -90,6 +90,9 @@ func (d *Desk) NextApprover(t *Simulation) driver.Caller {
 	if r, _ := d.NextRule(t); r.OnlyAsker && !t.anyRequester {
 		return t.known.Request.For
 	}
+	if domain := d.People().Domain(); domain != "" {
+		return driver.Caller{Principal: fmt.Sprintf("{person-%d}@%s", t.approvals, domain)}
+	}
 	return driver.Caller{Principal: fmt.Sprintf("(person %d)", t.approvals)}
 }
 

@@ -184,6 +184,11 @@ func (d *Desk) planSubmission(
 	if r, err = d.rules.applyQuota(req.Intent, r, quota); err != nil {
 		return none, err
 	}
+	if known.Request == nil {
+		if err := d.People().checkKnownRequester(req.For, r); err != nil {
+			return none, err
+		}
+	}
 	entry := d.newEntry(user, known, rules.EntryAsked, req.Why)
 	entry.Rule, entry.People = r.storedText(), r.People
 	step := driver.Step{StoreID: d.identity.StoreID, Request: new(*req)}

@@ -110,6 +110,20 @@ func (r *remoteKeySet) refresh(ctx context.Context, state cacheState) *cacheStat
 	return &state
 }
 
+// Probe fetches the JWK set at a URL that [Open] accepts, and returns why it can't be used. It ends with ctx.
+func Probe(ctx context.Context, address string) error {
+	r := newRemoteKeySet(address)
+	raw, err := r.fetch(ctx)
+	if r.client != nil {
+		r.client.CloseIdleConnections()
+	}
+	if err != nil {
+		return err
+	}
+	_, err = parseKeySet(raw)
+	return err
+}
+
 // fetch downloads the set, without following redirects. The caller must hold fetchLock.
 func (r *remoteKeySet) fetch(ctx context.Context) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.address, nil)

@@ -12,28 +12,29 @@ import (
 // Values of driver.Error.Reason, which gives logs and metrics the exact cause of an error. Callers act on the error's
 // class instead [S2].
 const (
-	ReasonGrant          = "no_grant"
-	ReasonCaller         = "wrong_caller"
-	ReasonIntent         = "wrong_intent"
-	ReasonRealm          = "wrong_realm"
-	ReasonInvalidated    = "invalidated"
-	ReasonFuture         = "issued_in_the_future"
-	ReasonLifetime       = "lifetime_too_long"
-	ReasonRevoked        = "revoked"
-	ReasonUsed           = "used"
-	ReasonTooOld         = "too_old"
-	ReasonSessionChanged = "session_changed"
-	ReasonKind           = "unknown_kind"
-	ReasonPrecheck       = "precheck"
-	ReasonNotOwner       = "not_owner"
-	ReasonCallWindow     = "call_window_over"
-	ReasonNotIdempotent  = "no_promise"
-	ReasonNotResolvable  = "not_resolvable"
-	ReasonLookalikeName  = "unclean_name"
-	ReasonUnapproved     = "unapproved"
-	ReasonUsedAsKey      = "used_as_key"
-	ReasonClosed         = "closed"               // the gate or its store was closed
-	ReasonCredentials    = "provider_credentials" // a provider rejected the credentials of a provider file
+	ReasonGrant            = "no_grant"
+	ReasonCaller           = "wrong_caller"
+	ReasonIntent           = "wrong_intent"
+	ReasonRealm            = "wrong_realm"
+	ReasonInvalidated      = "invalidated"
+	ReasonFuture           = "issued_in_the_future"
+	ReasonLifetime         = "lifetime_too_long"
+	ReasonRevoked          = "revoked"
+	ReasonUsed             = "used"
+	ReasonTooOld           = "too_old"
+	ReasonSessionChanged   = "session_changed"
+	ReasonKind             = "unknown_kind"
+	ReasonPrecheck         = "precheck"
+	ReasonNotOwner         = "not_owner"
+	ReasonCallWindow       = "call_window_over"
+	ReasonNotIdempotent    = "no_promise"
+	ReasonNotResolvable    = "not_resolvable"
+	ReasonLookalikeName    = "unclean_name"
+	ReasonUnapproved       = "unapproved"
+	ReasonUnknownRequester = "unknown_requester"
+	ReasonUsedAsKey        = "used_as_key"
+	ReasonClosed           = "closed"               // the gate or its store was closed
+	ReasonCredentials      = "provider_credentials" // a provider rejected the credentials of a provider file
 
 	ReasonPrecheckUnavailable = "precheck_unavailable" // a Precheck ended without a decision
 

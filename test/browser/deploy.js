@@ -22,7 +22,7 @@ async function identityProvider(t, redirectURI) {
     if (!incoming.url.startsWith("/interaction/")) return provider.callback()(incoming, response);
     const accountId = "SUB-OF-" + incoming.headers["test-user"].toUpperCase();
     const grant = new provider.Grant({ accountId, clientId: "pawl-console" });
-    grant.addOIDCScope("openid profile email groups");
+    grant.addOIDCScope("openid profile email");
     const consent = { grantId: await grant.save() };
     await provider.interactionFinished(incoming, response, { login: { accountId }, consent });
   });
@@ -30,7 +30,7 @@ async function identityProvider(t, redirectURI) {
   const provider = new Provider(issuer, {
     clients: [{ client_id: "pawl-console", client_secret: clientSecret, redirect_uris: [redirectURI] }],
     features: { devInteractions: { enabled: false } },
-    claims: { openid: ["sub"], profile: ["name"], email: ["email"], groups: ["groups"] },
+    claims: { openid: ["sub", "groups"], profile: ["name"], email: ["email"] },
     conformIdTokenClaims: false,
     findAccount: (_, sub) => ({
       accountId: sub,
@@ -81,7 +81,7 @@ test("a team follows the page", { timeout: 180_000 }, async t => {
   assert.doesNotMatch(await sh(check), /^(pawl: )?warning/im);
 
   // Carol's entry lacks her address, so only userinfo links her to her request.
-  save("pawl.yaml", yaml.replace(", carol@example.com", "").replace(/0\.0\.0\.0:\d+/g, "127.0.0.1:0"));
+  save("pawl.yaml", yaml.replace("carol@example.com:", "carol:").replace(/0\.0\.0\.0:\d+/g, "127.0.0.1:0"));
   for (let i = 0; i < 2; i++) {
     servers.push(await start(t, directory, PAWL, ...serve.split(" ").slice(1)).line(/ready","url":"(.*?)"/));
   }
@@ -100,5 +100,6 @@ test("a team follows the page", { timeout: 180_000 }, async t => {
     await colleague.getByRole("button", { name: "Approve" }).press("Enter");
     await says(colleague, "You approved");
     assert.deepEqual((await output).match(/^refunded$/gm), ["refunded"]);
+    assert.ok((await output).includes("waiting for approval at " + link), await output);
   }
 });

@@ -62,8 +62,9 @@ type Config struct {
 
 	Approvals []Rule `yaml:"approvals,omitempty" help:"Approval rules. Once a kind has a rule, it runs only through approval requests."`
 
-	People map[string]Person   `yaml:"people,omitempty" reload:"yes" help:"Requesters and approvers, by name. This list affects only approval decisions and display, and grants no permissions."`
-	Roles  map[string][]string `yaml:"roles,omitempty" reload:"yes" help:"Maps each role in the approval rules to the groups that have it."`
+	People       map[string]Person   `yaml:"people,omitempty" reload:"yes" help:"Requesters and approvers, by name. This list affects only approval decisions and display, and grants no permissions."`
+	PeopleDomain string              `yaml:"people_domain,omitempty" reload:"yes" help:"The domain of your users' email addresses. If a rule forbids self-approval, requesters must then be in people or have an address there, and approvers must have one."`
+	Roles        map[string][]string `yaml:"roles,omitempty" reload:"yes" help:"Maps each role in the approval rules to the groups that have it."`
 
 	Webhooks map[string]Webhook `yaml:"webhooks,omitempty" help:"Incoming webhooks that report outcomes, by provider name. Provider NAME sends them to /webhooks/NAME."`
 	Notify   Notify             `yaml:"notify,omitempty" help:"Notifications to your endpoint or chat when a request or operation needs attention or ends."`

@@ -22,7 +22,7 @@ type Person struct {
 	AnswersFor        []string `yaml:"answers_for,omitempty" help:"Other tenants whose requests the user can approve or deny, at most 100."`
 }
 
-// UserDirectory builds the user directory from the people and roles sections. The error is ErrMisconfigured.
+// UserDirectory builds the user directory from people, people_domain, and roles. The error is ErrMisconfigured.
 func (c Config) UserDirectory() (*desk.People, error) {
 	var list []desk.ListedUser
 	for _, name := range slices.Sorted(maps.Keys(c.People)) {
@@ -37,7 +37,11 @@ func (c Config) UserDirectory() (*desk.People, error) {
 			AnswersFor:        p.AnswersFor,
 		})
 	}
-	return desk.NewPeople(list, c.Roles)
+	people, err := desk.NewPeople(list, c.Roles)
+	if err != nil {
+		return nil, err
+	}
+	return people.WithDomain(c.PeopleDomain)
 }
 
 // Caller returns the identity that the credential authenticates as.

@@ -30,8 +30,8 @@ import (
 //
 // In the last two cases, the error describes the access that remains. The returned Config is always usable.
 //
-// Salvage applies a new tls_client_ca and a shorter console lifetime, but never removes either, because that would add
-// access. All other settings keep their values from c.
+// Salvage applies a new tls_client_ca or people_domain and a shorter console lifetime, but never removes any of them,
+// because that would add access. All other settings keep their values from c.
 func (c Config) Salvage(path string) (Config, error) {
 	c.salvaged = true
 	data, err := secret.ReadText(path)
@@ -72,6 +72,10 @@ func (c Config) Salvage(path string) (Config, error) {
 	}
 	if applies("people") {
 		c.People = next.People
+	}
+	domain, _ := decodeNode[string](sections["people_domain"])
+	if _, err := (Config{PeopleDomain: domain}).UserDirectory(); err == nil && os.Getenv("PAWL_PEOPLE_DOMAIN") == "" {
+		c.PeopleDomain = cmp.Or(domain, c.PeopleDomain)
 	}
 	if applies("roles") {
 		c.Roles = next.Roles

@@ -102,7 +102,11 @@ func (s surveyor) signInMethods() (all []signInMethod) {
 				if p.Tenant != "" {
 					claims[p.Tenant] = tenant
 				}
-				return p.Credential(claims)
+				c, err := p.Credential(claims)
+				if domain := s.desk.People().Domain(); domain != "" && c.Email == "" { // assume that it sends one
+					c.Email = fingerprint(user) + "@" + domain
+				}
+				return c, err
 			},
 		})
 	}

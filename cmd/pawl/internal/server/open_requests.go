@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/readable"
 )
 
@@ -23,20 +25,20 @@ const (
 func (p *process) warnOfOpenRequests(ctx context.Context) {
 	s := p.newSurveyor()
 	pathsByRule := map[string][]approvalPath{}
-	var unapprovable, removedCredentials []string
+	var unapprovable, lostAccess []string
 	truncated, err := p.desk().ForEachOpen(ctx, func(known driver.Known, approvals []driver.RequestEntry) {
 		if obstacle := s.findObstacle(known, pathsByRule); obstacle != "" {
 			unapprovable = append(unapprovable, fmt.Sprintf("no one can approve a pending request here, because %s; "+
 				"restore its approvers, let it expire, or end it with: %s", obstacle, revokeCommand(known.Request)))
 		}
 		for _, approval := range approvals {
-			if p.lacksCredential(approval) {
-				removedCredentials = append(removedCredentials, removedCredentialWarning(known.Request, approval))
+			if loss := p.describeLostAccess(s, known.Request, approval, pathsByRule); loss != "" {
+				lostAccess = append(lostAccess, lostAccessWarning(known.Request, approval, loss))
 			}
 		}
 	})
 	p.warnWithLimit(unapprovable, "pending requests can't be approved here")
-	p.warnWithLimit(removedCredentials, "approvals came from credentials that are gone")
+	p.warnWithLimit(lostAccess, "approvals came from users who have lost access")
 	switch {
 	case ctx.Err() != nil: // the server is stopping
 	case err != nil:
@@ -68,11 +70,45 @@ func (s surveyor) findObstacle(known driver.Known, pathsByRule map[string][]appr
 		if s.directOnly { // the configuration doesn't say who has access to the store
 			return ""
 		}
-		if _, found := pathsByRule[r.Text]; !found {
-			pathsByRule[r.Text] = s.findPaths(r)
-		}
-		if !slices.ContainsFunc(pathsByRule[r.Text], approves) {
+		if !slices.ContainsFunc(s.cachedPaths(r, pathsByRule), approves) {
 			return fmt.Sprintf("too few approvers are eligible under its rule %q", r.Text)
+		}
+	}
+	return ""
+}
+
+func (s surveyor) cachedPaths(r desk.ResolvedRule, pathsByRule map[string][]approvalPath) []approvalPath {
+	if _, found := pathsByRule[r.Text]; !found {
+		pathsByRule[r.Text] = s.findPaths(r)
+	}
+	return pathsByRule[r.Text]
+}
+
+// describeLostAccess returns why this configuration wouldn't accept a stored approval, as the end of a sentence about
+// it, or "".
+func (p *process) describeLostAccess(
+	s surveyor, req *driver.Request, approval driver.RequestEntry, pathsByRule map[string][]approvalPath,
+) string {
+	listed := s.desk.People().Find(desk.AuthorOf(req, approval))
+	switch {
+	case p.lacksCredential(approval):
+		return fmt.Sprintf(" with the credential %q, which this configuration no longer has for that user",
+			approval.Credential)
+	case approval.Person != "" && listed == nil:
+		return ", and is no longer listed in people"
+	case approval.Credential == browserCredential || approval.Holder != approval.By:
+		return "" // the user's roles came from a flag or an application
+	}
+	isOwnPath := func(path approvalPath) bool {
+		if approval.Credential != access.UnnamedCredential {
+			return path.Credential == approval.Credential
+		}
+		isForUser := path.Person == "" || path.Person == approval.By || listed != nil && path.Person == listed.Name
+		return path.SignIn != "" && isForUser
+	}
+	for _, r := range s.desk.ResolvedRules() {
+		if r.Text == approval.Rule && r.Role != "" && !slices.ContainsFunc(s.cachedPaths(r, pathsByRule), isOwnPath) {
+			return fmt.Sprintf(", and can no longer approve with the role %q", r.Role)
 		}
 	}
 	return ""
@@ -87,14 +123,13 @@ func (p *process) lacksCredential(approval driver.RequestEntry) bool {
 	return !found || c.Principal != approval.Holder
 }
 
-func removedCredentialWarning(req *driver.Request, approval driver.RequestEntry) string {
-	const format = "%q approved %s with the credential %q, which this configuration no longer has for that user; " +
-		"if that shouldn't count, run: %s"
+func lostAccessWarning(req *driver.Request, approval driver.RequestEntry, loss string) string {
+	const format = "%q approved %s%s; if that shouldn't count, run: %s"
+	name := cmp.Or(approval.Person, approval.By)
 	if req.ApprovedAt.IsZero() {
-		return fmt.Sprintf(format, approval.By, "pending requests", approval.Credential,
-			"pawl void "+tenantFlag(req)+lastArgument(approval.By))
+		return fmt.Sprintf(format, name, "pending requests", loss, "pawl void "+tenantFlag(req)+lastArgument(name))
 	}
-	return fmt.Sprintf(format, approval.By, "an action that hasn't started", approval.Credential, revokeCommand(req))
+	return fmt.Sprintf(format, name, "an action that hasn't started", loss, revokeCommand(req))
 }
 
 func revokeCommand(req *driver.Request) string {

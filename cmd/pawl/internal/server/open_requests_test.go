@@ -87,7 +87,7 @@ func requestWarnings(p *process) string {
 func TestSuggestedVoidSparesOtherTenants(t *testing.T) {
 	req := &driver.Request{}
 	req.For.Tenant = "acme"
-	got := removedCredentialWarning(req, driver.RequestEntry{By: "bob"})
+	got := lostAccessWarning(req, driver.RequestEntry{By: "bob"}, "")
 	if !strings.HasSuffix(got, "pawl void --tenant=acme bob") {
 		t.Errorf("the command isn't limited to the request's tenant: %s", got)
 	}

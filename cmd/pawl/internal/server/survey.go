@@ -98,7 +98,11 @@ func (p *process) updateSurvey() {
 				"to let them use the server, add approve to their rights")
 		}
 	}
-	found.Fingerprint = fingerprint(resolvedRules, found.Rules, s.people, s.groupsByRole, p.startConfig.StrictKinds)
+	parts := []any{resolvedRules, found.Rules, s.people, s.groupsByRole, p.startConfig.StrictKinds}
+	if domain := s.desk.People().Domain(); domain != "" { // without one, older servers have the same fingerprint
+		parts = append(parts, domain)
+	}
+	found.Fingerprint = fingerprint(parts...)
 	p.latestSurvey.Store(&found)
 }
 
@@ -106,7 +110,7 @@ func (p *process) updateSurvey() {
 // The application might know such a user under another name, so Pawl couldn't detect self-approval [Q3].
 func (p *process) warnOfUnlistedApprovers() {
 	surveyed := p.latestSurvey.Load()
-	if surveyed == nil || !p.latestConfig.HasApplications() {
+	if surveyed == nil || !p.latestConfig.HasApplications() || p.desk().People().Domain() != "" {
 		return
 	}
 	var sources []string
@@ -130,7 +134,8 @@ func (p *process) warnOfUnlistedApprovers() {
 	slices.Sort(sources)
 	p.warn(fmt.Sprintf("users who aren't listed in people can approve an application's requests (through %s), "+
 		"including their own if the application names them differently; list each approver with other_names, "+
-		"and require a role that only people assigns", strings.Join(slices.Compact(sources), ", ")))
+		"and require a role that only people assigns, or set people_domain",
+		strings.Join(slices.Compact(sources), ", ")))
 }
 
 // fingerprint returns a short hash of parts. The result is published in a metric, so parts must never include a token

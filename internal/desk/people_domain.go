@@ -1,0 +1,74 @@
+package desk
+
+import (
+	"net/mail"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// Pawl can't tell whether two unrelated names belong to one user. A team that declares its email domain has both sides
+// of an approval named in a form that Pawl can compare [Q17].
+
+var domainName = regexp.MustCompile(`^[\pL\pN-]+(\.[\pL\pN-]+)*$`)
+
+// WithDomain returns a copy of p that has the domain of the users' email addresses, or none for "". It returns
+// ErrMisconfigured if domain isn't a domain name.
+func (p *People) WithDomain(domain string) (*People, error) {
+	if domain != "" && (len(domain) > rules.MaxID || !domainName.MatchString(domain)) {
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"people_domain is %.80q; it must be the part of your email addresses after the @, such as example.com",
+			domain)
+	}
+	changed := *p
+	changed.domain = strings.ToLower(domain)
+	return &changed, nil
+}
+
+// Domain returns the domain of the users' email addresses, or "".
+func (p *People) Domain() string { return p.domain }
+
+// isAtDomain reports whether name is a plain email address at the domain. A subdomain is another domain.
+func (p *People) isAtDomain(name string) bool {
+	parsed, err := mail.ParseAddress(name)
+	return err == nil && parsed.Address == name && strings.HasSuffix(strings.ToLower(name), "@"+p.domain)
+}
+
+// LacksAddress reports whether the list has a domain, and an approver has no address there: not as the principal, not
+// as the email address of their sign-in, and not in their entry.
+func (p *People) LacksAddress(c driver.Caller, email string) bool {
+	names := []string{c.Principal, email}
+	if person := p.Find(c); person != nil {
+		names = append(names, person.names()...)
+	}
+	return p.domain != "" && !slices.ContainsFunc(names, p.isAtDomain)
+}
+
+// checkKnownRequester returns an error if the requester's name could be an unknown alias of an approver.
+func (p *People) checkKnownRequester(requester driver.Caller, r rule) error {
+	name := requester.Principal
+	if p.domain == "" || r.Free || r.requesterCanApprove() || p.HasName(name) || p.isAtDomain(name) {
+		return nil
+	}
+	return errRefused(rules.ReasonUnknownRequester,
+		"Pawl can't tell who %q is, so it couldn't prevent self-approval, and saved no request; "+
+			"name the requester by their address at %s, or list this name under people", name, p.domain)
+}
+
+// checkKnownApprover returns an error if the approver could be the requester, under an address that Pawl doesn't know.
+func (p *People) checkKnownApprover(user User, r rule) error {
+	email := user.Email
+	if user.Holder != user.Principal { // the address is that of the application that names the user
+		email = ""
+	}
+	if r.requesterCanApprove() || !p.LacksAddress(user.Caller, email) {
+		return nil
+	}
+	return errRefused("own",
+		"Pawl knows no address of %q at %s, so it can't rule out self-approval; "+
+			"have the identity provider send the email claim, or add the address to this user's entry in people",
+		user.Principal, p.domain)
+}
