@@ -220,7 +220,7 @@ func TestUnreadableKeysAreLoggedWithTheirCause(t *testing.T) {
 		p.settings.Keys += ".missing"
 		p.reloadConsole()
 		p.signIn()
-		s.wantLog("keys.json.missing")
+		s.wantLog("keys.json.missing", "a sign-in to the console can't be checked")
 	})
 }
 

@@ -107,10 +107,12 @@ func (v *pageContext) authenticate(signIn signInRecord) (credential service.Cred
 	if e, ok := errors.AsType[*driver.Error](err); ok && e.Cause != nil && !strings.Contains(cause, e.Cause.Error()) {
 		cause += "; cause: " + e.Cause.Error()
 	}
-	v.logRejectedSignIn(strings.ReplaceAll(cause, signIn.Token, "[token]"))
-	if errors.Is(err, driver.ErrUnavailable) {
+	cause = strings.ReplaceAll(cause, signIn.Token, "[token]")
+	if errors.Is(err, driver.ErrUnavailable) { // an operator may have to act, so this must show at the level warn
+		v.console.backend.Log.WarnContext(v.ctx, "pawl: a sign-in to the console can't be checked", "error", cause)
 		return service.Credential{}, driver.Errorf(driver.ErrUnavailable, "a token can't be checked now")
 	}
+	v.logRejectedSignIn(cause)
 	return service.Credential{}, errRefused("the token isn't accepted; see the server's log for the cause")
 }
 

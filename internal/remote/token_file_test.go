@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
@@ -15,7 +16,8 @@ func TestTokenFileKeepsTheLastToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	write := func(text string) { must.Succeed(t, os.WriteFile(path, []byte(text), 0o600)) }
 	for _, state := range []string{"missing", "empty"} {
-		if _, err := NewWithTokenFile(server, path); !errors.Is(err, driver.ErrMisconfigured) {
+		if _, err := NewWithTokenFile(server, path); !errors.Is(err, driver.ErrMisconfigured) ||
+			strings.Contains(err.Error(), path) {
 			t.Errorf("a file that is %s at first: got %v", state, err)
 		}
 		write("\n")

@@ -106,7 +106,8 @@ func (c Config) approvalWarnings() []string {
 	}
 	if slices.ContainsFunc(c.Approvals, func(r Rule) bool { return !r.Free }) {
 		warnings = slices.Concat(warnings,
-			c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a))
+			c.missingAliasWarnings(a), a.similarNameWarnings(), c.nameCollisionWarnings(a),
+			c.missingAddressWarnings(people))
 	}
 	return warnings
 }
@@ -206,6 +207,25 @@ func (c Config) missingAliasWarnings(a approverSources) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// missingAddressWarnings warns about the entries that have no address at people_domain, because nothing might link such
+// a requester to their sign-in. An empty entry declares a service, which has no address.
+func (c Config) missingAddressWarnings(people *desk.People) []string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(c.People)) {
+		p := c.People[name]
+		isService := p.DisplayName == "" && len(p.OtherNames)+len(p.Roles)+len(p.AnswersFor) == 0
+		if !isService && people.LacksAddress(driver.Caller{Principal: name, Tenant: p.Tenant}, "") {
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d of the entries in people, such as %q, have no address at %s, so those users "+
+		"might approve their own requests; add each address to other_names, or correct people_domain",
+		len(names), names[0], people.Domain())}
 }
 
 // HasApplications reports whether a credential or an identity provider's token can request approvals for other users.

@@ -94,7 +94,7 @@ func (p *process) describeLostAccess(
 	case p.lacksCredential(approval):
 		return fmt.Sprintf(" with the credential %q, which this configuration no longer has for that user",
 			approval.Credential)
-	case approval.Person != "" && listed == nil:
+	case approval.Person != "" && listed == nil && !s.desk.People().HasName(approval.Person):
 		return ", and is no longer listed in people"
 	case approval.Credential == browserCredential || approval.Holder != approval.By:
 		return "" // the user's roles came from a flag or an application

@@ -155,6 +155,19 @@ func TestPeopleDomainSparesRulesThatAllowSelfApproval(t *testing.T) {
 	}
 }
 
+func TestEntryWithoutAddressGetsAWarning(t *testing.T) {
+	m := newTeam(t)
+	for entry, wantWarning := range map[string]bool{
+		"dave: {display_name: Dave}": true, "dave: {other_names: [dave@example.com]}": false, "nightly-job: {}": false,
+	} {
+		warnings := m.config("people:\n", "people:\n  "+entry+"\n").Warnings()
+		if strings.Contains(fmt.Sprint(warnings), `such as "dave", have no address`) != wantWarning ||
+			!wantWarning && len(warnings) > 0 {
+			t.Errorf("%s: got the warnings %q", entry, warnings)
+		}
+	}
+}
+
 func TestSurveyAssumesThatSignInsHaveAddresses(t *testing.T) {
 	m := newTeam(t)
 	m.serve(m.config("role: lead}", "people: 5}", ", roles: [lead]", ""), func(p *process) {
