@@ -9,6 +9,19 @@ import (
 	"testing"
 )
 
+const requiredSuffix = ": what it requires"
+
+// compareFlags is like checkCompatible, but lets a required argument or flag become optional.
+func compareFlags(t *testing.T, released, current apiSurface) {
+	for name, now := range current {
+		isNew := func(word string) bool { return !slices.Contains(strings.Fields(released[name]), word) }
+		if strings.HasSuffix(name, requiredSuffix) && !slices.ContainsFunc(strings.Fields(now), isNew) {
+			current[name] = released[name]
+		}
+	}
+	checkCompatible(t, released, current)
+}
+
 // flags returns what the help and the completion say about each command.
 func flags(t *testing.T, binary string) apiSurface {
 	help := func(name string) string {
@@ -29,7 +42,7 @@ func flags(t *testing.T, binary string) apiSurface {
 		}
 		required := regexp.MustCompile(` (--[\w-]+|<[\w-]+>)`).FindAllString(usage, -1)
 		slices.Sort(required)
-		f[name+": what it requires"] = strings.Join(required, "")
+		f[name+requiredSuffix] = strings.Join(required, "")
 		for word := range strings.FieldsSeq(output(t, command(t, "", binary, "complete"), "COMP_LINE="+name+" ")) {
 			f[name+" "+word+", as a choice"] = ""
 		}

@@ -93,7 +93,7 @@ func TestBinariesStayCompatible(t *testing.T) {
 			t.Run("observed caller", v.testObservedCaller)
 			t.Run("admin log", func(t *testing.T) { onEachStore(t, release, v.testAdminLog) })
 		}
-		t.Run("flags", func(t *testing.T) { compare(t, v.released, v.current, flags) })
+		t.Run("flags", func(t *testing.T) { compareFlags(t, flags(t, v.released), flags(t, v.current)) })
 		t.Run("output", func(t *testing.T) { compare(t, v.released, v.current, commandOutput) })
 		t.Run("scripts", v.testScripts)
 		t.Run("configuration keys", func(t *testing.T) { compare(t, v.released, v.current, configurationKeys) })

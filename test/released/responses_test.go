@@ -55,7 +55,7 @@ const approvalRequests = `400 /v1/approvals {}
 200 /v1/approvals {"id": "small", $SMALL}
 202 /v1/approvals {"id": "a", $LARGE, "why": "parcel lost", "wait": "1ms"}
 422 /v1/approvals {"id": "a", $SMALL}
-403 /v1/tasks {"under": {"grant": "a"}}
+403 /v1/tasks {"under": {"grant": "none"}}
 404 /v1/approvals/none
 200 /v1/approvals/a
 200 bob/v1/approvals?status=waiting&kind=payout

@@ -103,6 +103,10 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 		if binary == v.current {
 			text = fixExpectations(text)
 		}
+		if s == nil || binary == v.released { // the current version decides, and a waiting request can still run
+			const admit = " pawl task admit --grant t-1 "
+			text = strings.ReplaceAll(text, "exits 3"+admit, "exits 4"+admit)
+		}
 		write(t, to, script.Name(), rewriteHosts(text))
 	}
 	if s != nil {
