@@ -38,10 +38,12 @@ func (s *Session) withoutOtherIssuers() *Session {
 }
 
 // findGrantRecords reads the records of a grant ID. The caller must check the permission.
-func (s *Session) findGrantRecords(ctx context.Context, tenant, grant string) (records grantRecords, err error) {
-	if records.own, err = s.findGrant(ctx, tenant, grant); err != nil {
+func (s *Session) findGrantRecords(ctx context.Context, tenant, grant string) (grantRecords, error) {
+	own, err := s.findGrant(ctx, tenant, grant)
+	if err != nil {
 		return grantRecords{}, err
 	}
+	records := grantRecords{own: own}
 	secret := s.gates.store.Identity().Secret
 	for _, issuer := range s.otherIssuers() {
 		known, err := s.find(ctx, rules.OperationID(secret, driver.Use{Issuer: issuer, Name: grant}, driver.Caller{}))
@@ -168,8 +170,11 @@ func (s *Session) externalStatus(
 // nothing [R2], but the error says so if another issuer's grant with the ID was used.
 func (s *Session) explainExternalRevocation(ctx context.Context, tenant, grant string, notFound error) error {
 	records, err := s.findGrantRecords(ctx, tenant, grant)
-	if err != nil || len(records.external) == 0 {
-		return cmp.Or(err, notFound)
+	if err != nil {
+		return err
+	}
+	if len(records.external) == 0 {
+		return notFound
 	}
 	uses := s.viewGrantUses(records.external).Describe()
 	if slices.ContainsFunc(records.external, func(o driver.Operation) bool { return o.Status != driver.Revoked }) {
