@@ -25,6 +25,7 @@ func TestWithoutPasswords(t *testing.T) { // [S2]
 		"https://app:secret@pawl.example":                             "https://app@pawl.example",
 		"sqlite:a:b@c?password=d":                                     "sqlite:a:b@c?password=d",
 		"":                                                            "",
+
 		"mongodb://app:secret@a:1,b:2/?tlsCertificateKeyFilePassword=x":    "mongodb://app@a:1,b:2/",
 		"mongodb+srv://a/?w=1;authMechanismProperties=AWS_SESSION_TOKEN:x": "mongodb+srv://a/?w=1",
 	} {
