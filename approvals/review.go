@@ -97,7 +97,7 @@ type Review struct {
 	// directory of its proxy, or of pawl run. Both are untrusted input from the requester, and can be empty.
 	Agent     string `json:"agent,omitempty"`
 	Directory string `json:"directory,omitempty"`
-	// ExitedAt is when the agent exited or disconnected while its tool call was pending. CanceledAt is then set too.
+	// ExitedAt is when the agent exited or disconnected before its tool call started. CanceledAt is then set too.
 	// Approving the request still runs the call, but possibly not until the agent's next session.
 	ExitedAt time.Time `json:"exited_at,omitzero"`
 	// EndedAt is when Pawl stopped running a tool call that hasn't succeeded. Unlike SettledAt, it is also set if the
@@ -111,6 +111,11 @@ type Review struct {
 	// can't be compared with the current limits, such as "1200.5" with "500.00 USD". Exports use them.
 	WrittenAmount   string `json:"written_amount,omitempty"`
 	WrittenCurrency string `json:"written_currency,omitempty"`
+
+	// CallWarnings are sentences for the approver of a pending tool call: the requester's last call didn't succeed, or
+	// this call can run before another one. They describe the present, and quote the agent's untrusted text. Only
+	// [Desk.Get] returns them.
+	CallWarnings []string `json:"call_warnings,omitempty"`
 }
 
 // SinceAsked returns the events from the request's latest submission onward. Earlier decisions no longer count.

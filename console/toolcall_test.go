@@ -80,6 +80,18 @@ func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
 	bob.get("requests/{edit}").wantText(200, "!exited")
 }
 
+func TestToolCallPageWarnsAboutTheAgentsOtherCalls(t *testing.T) { // [T7]
+	s := newSite(t)
+	s.ask("alice", "copy", toolCall(`{"sql":"<b>copy\u202e"}`), "")
+	s.ask("alice", "delete", toolCall(`{"sql":"delete"}`), "")
+	bob := s.signIn("bob")
+	bob.get("requests/{copy}").wantText(200, "!can run before")
+	bob.get("requests/{delete}").
+		wantText(200, "can run before a call that is awaiting approval: copy", "<b>copy", "202E")
+	s.answer("bob", "copy", false, "")
+	bob.get("requests/{delete}").wantText(200, "previous call was denied", "!can run before")
+}
+
 func TestInboxBeginsWithTheOldestToolCall(t *testing.T) {
 	s := newSite(t)
 	var want []string

@@ -175,8 +175,8 @@ func (c decisionFlags) confirm(ctx context.Context, list []approvals.Review, dec
 			return err
 		}
 	}
-	if len(list) > 1 { // the duplicate warnings may have scrolled off the screen
-		if err := display.Raw(display.DuplicatesWarning(list)); err != nil {
+	if len(list) > 1 { // the warnings may have scrolled off the screen
+		if err := display.Raw(display.WarningSummary(list)); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,10 @@ const (
 	watchRetryInterval  = time.Second
 	unknownPollInterval = 2 * time.Second // for tool calls with an unknown outcome
 
+	// After approving a tool call, the watcher waits for its outcome for up to maxOutcomeWait.
+	maxOutcomeWait      = 2 * time.Second
+	outcomePollInterval = 100 * time.Millisecond
+
 	// A request is displayed for minDisplayTime before input is accepted. After a displayed request becomes stale,
 	// input is ignored for minDelayAfterStale, because the user may still be typing a decision for that request.
 	minDisplayTime     = 400 * time.Millisecond
@@ -113,8 +117,10 @@ func (w *watcher) connectAndPoll(ctx context.Context) error {
 
 // pollOnce prompts for the first request that the user can decide and hasn't skipped. If there is none, it sleeps.
 func (w *watcher) pollOnce(ctx context.Context, b backend) error {
-	if err := w.showUnknownOutcomes(ctx, b); err != nil {
-		return err
+	if w.sinceUnknownQuery.Elapsed() >= w.unknownInterval {
+		if err := w.showUnknownOutcomes(ctx, b); err != nil {
+			return err
+		}
 	}
 	sinceQuery := wait.Start()
 	list, err := w.listPending(ctx, b, w.filter())
@@ -141,9 +147,6 @@ const maxUnknownShown = 10
 // showUnknownOutcomes prints each recent tool call that requires manual reconciliation, once. The agent can't repeat
 // such a call until it is resolved, unless the tool returned an error. The first query therefore omits those errors.
 func (w *watcher) showUnknownOutcomes(ctx context.Context, b backend) error {
-	if w.sinceUnknownQuery.Elapsed() < w.unknownInterval {
-		return nil
-	}
 	w.sinceUnknownQuery = wait.Start()
 	status, given := driver.NeedsReconciliation.String(), w.filter()
 	f := approvals.Filter{
@@ -185,6 +188,11 @@ func (w *watcher) reviewRequest(ctx context.Context, b backend, operationID stri
 	if err != nil || r.Seen == "" {
 		return err
 	}
+	if rules.IsToolKind(r.Kind) { // the agent can have sent it right after an error
+		if err := w.showUnknownOutcomes(ctx, b); err != nil {
+			return err
+		}
+	}
 	w.lastStatus = ""
 	if err := w.showRequest(ctx, r); err != nil {
 		return err
@@ -204,12 +212,33 @@ func (w *watcher) reviewRequest(ctx context.Context, b backend, operationID stri
 		display.Printf("%q is still pending. To decide later, run this command again.\n", r.ID)
 		return nil
 	}
-	_, report, err := w.sendDecision(ctx, b, r, decision, why)
+	decided, report, err := w.sendDecision(ctx, b, r, decision, why)
 	if err != nil { // if the request is still pending, the next poll shows it again
 		display.Printf("Your decision on %q isn't confirmed: %s.\n", r.ID, err)
 		return nil
 	}
-	return display.Raw(report.String())
+	if err := display.Raw(report.String()); err != nil {
+		return err
+	}
+	w.awaitOutcome(ctx, b, decided)
+	return nil
+}
+
+// awaitOutcome waits briefly for an approved tool call to end. If it fails, the user then sees its error instead of a
+// prompt for a call that Pawl is about to withdraw.
+func (w *watcher) awaitOutcome(ctx context.Context, b backend, r approvals.Review) {
+	if !rules.IsToolKind(r.Kind) || !r.ExitedAt.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxOutcomeWait)
+	defer cancel()
+	for r.Status == rules.RequestApproved || r.Status == driver.Admitted.String() {
+		r, _ = b.Review(ctx, r.OperationID, w.identity().Caller) // the next poll reports a lasting error
+		if !wait.Sleep(ctx, outcomePollInterval) {               // after the outcome, this leaves time for withdrawals
+			return
+		}
+	}
+	w.unknownInterval = 0
 }
 
 // showRequest prints a request, waits briefly, and discards the input typed before the user could have seen it.
@@ -318,6 +347,8 @@ func (w *watcher) pollUntilStale(ctx context.Context, b backend, shown approvals
 			return staleRequestError(fmt.Sprintf("%q no longer needs a decision. Its status is %s.", r.ID, r.Status))
 		case r.Seen != shown.Seen:
 			return staleRequestError(fmt.Sprintf("%q has changed since it was shown.", r.ID))
+		case !slices.Equal(r.CallWarnings, shown.CallWarnings):
+			return staleRequestError(fmt.Sprintf("The warnings for %q have changed.", r.ID))
 		case display.AbandonedRemark(r) != "" && display.AbandonedRemark(r) != remark:
 			remark = display.AbandonedRemark(r)
 			display.Printf("\n%s\n%s", remark, watchPrompt)

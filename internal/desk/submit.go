@@ -166,8 +166,10 @@ func (d *Desk) planSubmission(
 		err = d.gate.CanPerform(req.Intent) // don't request approval for an action that can't run
 	}
 	switch existing := known.Request; {
-	case known.Operation != nil || !rules.SameAction(d.identity, known, req) || status == rules.RequestApproved:
+	case known.Operation != nil || !rules.SameAction(d.identity, known, req):
 		return none, nil
+	case status == rules.RequestApproved:
+		return d.clearCanceled(known), nil
 	case status == rules.RequestExpired &&
 		(len(rules.RequestLog(known)) >= maxLogEntries ||
 			!existing.ApprovedAt.IsZero() && existing.Epoch == known.Epoch.Number):

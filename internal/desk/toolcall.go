@@ -82,12 +82,14 @@ func (d *Desk) Annotate(ctx context.Context, user User, input Request, a Annotat
 	return req.ID, d.resultOf(req, known)
 }
 
-// markCanceled records that the client of a pending request has canceled its call, or has exited. It adds no log entry,
-// because a client that times out every minute would fill the log and trigger a notification each time.
+// markCanceled records that the client has canceled a pending call, or has exited before a call started. It adds no log
+// entry, because a client that times out every minute would fill the log and trigger a notification each time.
 func (d *Desk) markCanceled(known driver.Known, exited bool) driver.Step {
 	req := *known.Request
 	alreadyRecorded := !req.ExitedAt.IsZero() || !exited && !req.CanceledAt.IsZero()
-	if alreadyRecorded || rules.RequestStatus(known) != rules.RequestWaiting {
+	status := rules.RequestStatus(known)
+	applies := status == rules.RequestWaiting || exited && status == rules.RequestApproved
+	if alreadyRecorded || !applies {
 		return driver.Step{}
 	}
 	if req.CanceledAt.IsZero() { // also after an exit, because older versions show only this mark

@@ -105,5 +105,9 @@ const (
 	storeRetention     = "RetainOperations"          // a setting, and the value of a kind without its own period
 )
 
+// ToolWithdrawn begins the reason of a tool call that Pawl withdrew, or failed without calling its tool. The ID of the
+// unsuccessful call follows, up to a comma.
+const ToolWithdrawn = "Pawl withdrew it, because it was queued behind the request "
+
 // ToolOverdue is the reason of a tool call whose proxy still waits for the tool after the timeout.
 const ToolOverdue = "the tool was still running at its timeout"

@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
 )
@@ -31,21 +32,29 @@ func Request(r approvals.Review) string {
 	return terminalView(r, width)
 }
 
-// DuplicatesWarning returns a paragraph that lists the requests whose action also exists under another ID, or "" if
-// there are none.
-func DuplicatesWarning(list []approvals.Review) string {
-	var ids []string
+// WarningSummary lists the requests that have a duplicate warning, and those that have a warning about the agent's
+// other calls. It returns "" if there are none.
+func WarningSummary(list []approvals.Review) string {
+	var duplicates, calls []string
 	for _, r := range list {
+		id := escape(strconv.Quote(r.ID))
 		if len(r.SameAction) > 0 {
-			ids = append(ids, escape(strconv.Quote(r.ID)))
+			duplicates = append(duplicates, id)
+		}
+		if len(r.CallWarnings) > 0 {
+			calls = append(calls, id)
 		}
 	}
+	return listWarned("read above about the agent's other calls", calls) +
+		listWarned("the same action exists under another ID", duplicates)
+}
+
+func listWarned(warning string, ids []string) string {
 	if len(ids) == 0 {
 		return ""
 	}
 	width, _ := terminal.Width()
-	warning := "WARNING: the same action exists under another ID for " + strings.Join(ids, ", ") + "."
-	return "\n" + wrapWords("", "  ", warning, width)
+	return "\n" + wrapWords("", "  ", "WARNING: "+warning+" for "+strings.Join(ids, ", ")+".", width)
 }
 
 // shellWord matches text that needs no quotes in a shell.
@@ -166,6 +175,7 @@ func reviewRows(r approvals.Review) Table {
 	r.MoreSameAction = 0
 	r.SearchedSince = time.Time{}
 	r.Unclear = ""
+	r.CallWarnings = nil
 	r.Agent = ""
 	r.ExitedAt = time.Time{}
 	r.EndedAt = time.Time{}
@@ -211,6 +221,9 @@ func formatRemarks(r approvals.Review, width int) string {
 			"The duplicate search skipped settled operations that have no request "+
 				"and started before "+formatMinute(r.SearchedSince)+".", width)
 	}
+	for _, warning := range r.CallWarnings {
+		all += "\n" + wrapWords("WARNING: ", "  | ", escape(warning), width)
+	}
 	return all + formatDuplicateWarning(r, width)
 }
 
@@ -220,7 +233,11 @@ func formatDuplicateWarning(r approvals.Review, width int) string {
 	if len(r.SameAction) == 0 {
 		return ""
 	}
-	remark := "\n" + wrapParagraph("WARNING: the same action exists under another ID. Approving can repeat it.", width)
+	headline := "WARNING: the same action exists under another ID."
+	if r.MoreSameAction > 0 || slices.ContainsFunc(r.SameAction, mayTakeEffect) {
+		headline += " Approving can repeat it."
+	}
+	remark := "\n" + wrapParagraph(headline, width)
 	for _, same := range r.SameAction {
 		line := formatMinute(same.At) + "  " + describeDuplicate(same)
 		if same.Reason != "" {
@@ -233,6 +250,15 @@ func formatDuplicateWarning(r approvals.Review, width int) string {
 		remark += fmt.Sprintf("  and %d more\n", r.MoreSameAction)
 	}
 	return remark
+}
+
+// mayTakeEffect reports whether a duplicate may have happened, or still can. An operator's resolution can be wrong.
+func mayTakeEffect(same admin.SameAction) bool {
+	neverRan := []string{
+		rules.RequestDenied, rules.RequestExpired, rules.RequestWithdrawn,
+		driver.Revoked.String(), driver.Failed.String(),
+	}
+	return same.Resolved || !slices.Contains(neverRan, same.Status)
 }
 
 func describeDuplicate(same admin.SameAction) string {

@@ -1,0 +1,215 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/spelling"
+)
+
+// This file tells the approver of a tool call about the caller's other calls [T7]. Pawl can't know which calls depend
+// on each other, so it only states facts. They change while the call is pending, so they are never stored.
+
+const (
+	// maxCallsRead limits each of the three reads in readOtherCalls.
+	maxCallsRead = 50
+
+	maxOvertakenShown = 3
+	maxExcerptChars   = 100
+)
+
+// buildCallWarnings returns the warnings for the approver of a pending tool call. They cover the caller's calls to all
+// MCP servers, but name only those that the user can read [S1].
+func (d *Desk) buildCallWarnings(ctx context.Context, user User, call *driver.Request) ([]string, error) {
+	others, err := d.readOtherCalls(ctx, call)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	if failure := others.lastFailure; failure != nil && others.recoveredAt.IsZero() {
+		warnings = append(warnings, "The agent's previous call "+d.describeCall(user, *failure))
+	}
+	overtaken := others.overtakenBy(call)
+	for _, other := range overtaken[:min(len(overtaken), maxOvertakenShown)] {
+		warnings = append(warnings, "This call can run before a call that "+d.describeCall(user, other))
+	}
+	if more := len(overtaken) - maxOvertakenShown; more > 0 {
+		warnings = append(warnings, fmt.Sprintf("This call can also run before %d more.", more))
+	}
+	if others.incomplete {
+		warnings = append(warnings, "The agent has too many requests to check them all. An older call can be open, "+
+			"or can have failed.")
+	}
+	return warnings, nil
+}
+
+// otherCalls are a caller's tool calls, apart from the one that is displayed.
+type otherCalls struct {
+	open        []driver.Known // oldest request first
+	lastFailure *driver.Known  // the last call that ended without a success, or nil
+	incomplete  bool           // an open call, or the last one that ended, may be missing
+
+	// recoveredAt is when the first successful call was requested after lastFailure had ended, or zero. An earlier
+	// request can't be a correction, even if its tool succeeds later.
+	recoveredAt time.Time
+}
+
+// readOtherCalls reads the caller's pending, approved, and newest requests. The stages are in the order in which a
+// request passes through them, so that one that advances meanwhile is still found.
+func (d *Desk) readOtherCalls(ctx context.Context, call *driver.Request) (otherCalls, error) {
+	const anyStage driver.Stage = 0
+	found := map[driver.OperationID]driver.Known{}
+	hasOlder := map[driver.Stage]bool{}
+	for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved, anyStage} {
+		filter := driver.RequestFilter{Stage: stage, Principals: []string{call.For.Principal}, Limit: maxCallsRead}
+		page, err := d.store.Requests(ctx, filter)
+		if err != nil {
+			return otherCalls{}, err
+		}
+		hasOlder[stage] = page.Next != ""
+		for _, known := range page.Items {
+			req := known.Request
+			if req.ID != call.ID && req.For.SameIdentity(call.For) && rules.IsToolKind(req.Intent.Kind) {
+				found[req.ID] = known
+			}
+		}
+	}
+	calls := classifyCalls(slices.SortedFunc(maps.Values(found), compareRequestTimes))
+	hasEndedCall := len(found) > len(calls.open)
+	calls.incomplete = hasOlder[driver.StageWaiting] || hasOlder[driver.StageApproved] ||
+		hasOlder[anyStage] && !hasEndedCall
+	return calls, nil
+}
+
+// classifyCalls takes a caller's calls, oldest request first.
+func classifyCalls(all []driver.Known) (calls otherCalls) {
+	for _, known := range all {
+		switch {
+		case isOpenCall(known):
+			calls.open = append(calls.open, known)
+		case hasSucceeded(known):
+			if calls.lastFailure != nil && calls.recoveredAt.IsZero() &&
+				!known.Request.AskedAt.Before(endOfCall(*calls.lastFailure)) {
+				calls.recoveredAt = known.Request.AskedAt
+			}
+		case known.Operation != nil && strings.HasPrefix(known.Operation.Reason, rules.ToolWithdrawn):
+			// It would hide the failure that made Pawl withdraw it.
+		case calls.lastFailure == nil || !endOfCall(known).Before(endOfCall(*calls.lastFailure)):
+			calls.lastFailure = &known
+			calls.recoveredAt = time.Time{}
+		}
+	}
+	return calls
+}
+
+// overtakenBy returns the open calls that call wouldn't wait for if it were approved now.
+//
+// Running before a later call that is still pending is what the agent asked for, so that counts only after a failure.
+// The later call can then be the correction, which the agent sent before it repeated this call.
+func (calls otherCalls) overtakenBy(call *driver.Request) (overtaken []driver.Known) {
+	followsFailure := calls.lastFailure != nil &&
+		(calls.recoveredAt.IsZero() || calls.recoveredAt.After(call.AskedAt))
+	for _, other := range calls.open {
+		isPending := rules.RequestStatus(other) == rules.RequestWaiting
+		isLater := other.Request.AskedAt.After(call.AskedAt)
+		sharesQueue := parseCallDetails(other.Request).Server == parseCallDetails(call).Server
+		isAwaited := sharesQueue && !isPending && (!isLater || isRunningCall(other)) // [T1]
+		if !isAwaited && (followsFailure || !isLater || !isPending) {
+			overtaken = append(overtaken, other)
+		}
+	}
+	return overtaken
+}
+
+func compareRequestTimes(a, b driver.Known) int {
+	return rules.NewestFirst(positionOf(b), positionOf(a))
+}
+
+func hasSucceeded(known driver.Known) bool {
+	return rules.RequestStatus(known) == driver.Succeeded.String()
+}
+
+func isOpenCall(known driver.Known) bool {
+	status := rules.RequestStatus(known)
+	return status == rules.RequestWaiting || status == rules.RequestApproved ||
+		known.Operation != nil && known.Operation.Status.Open()
+}
+
+// isRunningCall reports whether a process is calling the tool. An operation with a reason awaits another attempt.
+func isRunningCall(known driver.Known) bool {
+	return known.Operation != nil && known.Operation.Status == driver.Admitted && known.Operation.Reason == ""
+}
+
+// endOfCall returns when an unsuccessful call ended. Resolving it later doesn't change that time.
+func endOfCall(known driver.Known) time.Time {
+	switch op := known.Operation; {
+	case op == nil || rules.RequestStatus(known) == rules.RequestExpired:
+		log := rules.RequestLog(known)
+		return log[len(log)-1].At
+	case op.Status == driver.Revoked:
+		return op.SettledAt
+	default:
+		return rules.ToolEndedAt(*op)
+	}
+}
+
+// describeCall returns a call's state, and, if the user can read it, its ID, its arguments, and any reason.
+func (d *Desk) describeCall(user User, known driver.Known) string {
+	text := describeCallState(known)
+	if !isOpenCall(known) {
+		text += " (" + endOfCall(known).UTC().Format("2006-01-02 15:04 UTC") + ")"
+	}
+	if !d.canRead(user, known) {
+		return text + ". You can't read that call."
+	}
+	req := known.Request
+	text += fmt.Sprintf(": %s %s", req.Use.Name, excerpt(string(parseCallDetails(req).Arguments)))
+	if op := known.Operation; op != nil && op.Reason != "" {
+		text += fmt.Sprintf(", with the reason %q", excerpt(op.Reason))
+	}
+	return spelling.Reveal(text + ".")
+}
+
+func describeCallState(known driver.Known) string {
+	switch status := rules.RequestStatus(known); status {
+	case rules.RequestWaiting:
+		return "is awaiting approval"
+	case rules.RequestApproved:
+		return "is approved but hasn't run"
+	case driver.NeedsReconciliation.String():
+		if rules.IsToolAnswer(known.Operation.Reason) {
+			return "returned an error, so it may have failed"
+		}
+		return "has an unknown outcome"
+	default:
+		return rules.StatusPhrase(status, false)
+	}
+}
+
+// callDetails is the part of a tool call's details that the warnings use.
+type callDetails struct {
+	Server    string         `json:"server"`
+	Arguments jsontext.Value `json:"arguments"`
+}
+
+func parseCallDetails(req *driver.Request) (details callDetails) {
+	_ = json.Unmarshal([]byte(cmp.Or(req.Ordered, req.Intent.Details)), &details) // a client can send other details
+	return details
+}
+
+func excerpt(text string) string {
+	if start := fmt.Sprintf("%.*s", maxExcerptChars, text); start != text {
+		return start + "…"
+	}
+	return text
+}
