@@ -259,6 +259,17 @@ func TestListenFollowsTheHTTPRules(t *testing.T) {
 	})
 }
 
+func TestResultOfAnExtensionHasTheClientsRequestID(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.useScript(func(m rpc, send func(string)) {
+			send(m.answer(result(fmt.Sprintf(`{"_meta":{"io.modelcontextprotocol/subscriptionId":%s}}`, m.ID))))
+		})
+		response := w.proxy().send(`{"jsonrpc":"2.0","id":"mine","method":"events/stream","params":{"_meta":` +
+			`{"io.modelcontextprotocol/protocolVersion":"2026-07-28"}}}`)
+		w.wantText(response, `"id":"mine"`, `subscriptionId":"mine"`)
+	})
+}
+
 func TestClientSeesOnlyItsOwnRequestIDs(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.useScript(func(m rpc, send func(string)) {

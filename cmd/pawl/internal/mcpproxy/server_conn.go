@@ -135,12 +135,14 @@ func (conn *serverConn) completeRequest(m message) bool {
 		return false
 	}
 	x.release()
-	m.ID = x.id
-	if x.method == methodListen && m.Result.Kind() == '{' {
-		result := toolcall.Fields(m.Result)
+	// An extension can define a subscription of its own, so the method doesn't matter. Other results stay unchanged.
+	result := toolcall.Fields(m.Result)
+	subscription := toolcall.DecodeOrZero[int64](toolcall.Fields(result["_meta"])[metaSubscription])
+	if subscription == number && x.id != nil {
 		x.restoreSubscriptionID(result)
 		m.Result = toolcall.JSON(result)
 	}
+	m.ID = x.id
 	x.reply(m)
 	return true
 }
