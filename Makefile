@@ -186,7 +186,7 @@ long-generated:
 	go test ./service -run '^$$' -fuzz Generated -fuzztime 30s
 
 long-tool-calls:
-	go test ./internal/toolcall -timeout 30m -run TestHistories -seeds 1000
+	go test ./internal/toolcall -timeout 30m -run 'TestHistories|KeepRows' -seeds 1000
 
 long-bench:
 	go test -C bench $(TEST_FLAGS) .

@@ -54,6 +54,8 @@ type parsedCall struct {
 	agent       string   // the name and version that the client reports
 	again       string   // the pawl_again argument, if any
 	droppedMeta []string // the _meta fields that the tool won't receive
+	server      Server
+	session     any
 }
 
 // parseCall validates a call's arguments and derives its action. Missing or null arguments count as an empty object.
@@ -66,6 +68,8 @@ func (h *Holder) parseCall(c Call) (call parsedCall, err error) {
 	if _, err := rules.NewIntent(h.options.kindOf(d.Tool), d.Arguments); err != nil {
 		return call, err
 	}
+	call.server = c.Server
+	call.session = c.Session
 	call.agent = strings.TrimSpace(c.Client.Name + " " + c.Client.Version)
 	call.again = DecodeOrZero[string](Fields(d.Arguments)[againArgument])
 	d.Arguments = withoutField(d.Arguments, againArgument)

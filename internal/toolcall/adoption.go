@@ -1,6 +1,9 @@
 package toolcall
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // This file decides when a process may run a call that another process received [T6]. That process goes first, because
 // its MCP server may have state that the call depends on, and only its client can cancel the call or answer the tool.
@@ -24,4 +27,50 @@ func (h *Holder) probeBeforeFirstCall(j *job) (tool, error) {
 		return t, errReceiverStopped()
 	}
 	return t, err
+}
+
+// resumeExitedSession keeps together the calls that an agent left behind when it exited. If call repeats one of them,
+// the others run in its server too, because they can depend on that server's state, such as an open transaction [T6].
+// The store has no session ID, so the calls of one session are those whose exit was recorded at the same time.
+func (h *Holder) resumeExitedSession(ctx context.Context, call parsedCall) error {
+	isRepeated := func(j *job) bool { return j.name == call.name && !hasStarted(j.status().request) }
+	for _, repeated := range h.sortedJobs(isRepeated) {
+		q, err := h.scanQueue(ctx, repeated) // a job's own copy can be older than the exit
+		if err != nil {
+			return err
+		}
+		exit := q[repeated.operationID].ExitedAt
+		if exit.IsZero() {
+			continue
+		}
+		for _, r := range q.sorted() {
+			j := h.jobOf(r.OperationID)
+			hasSameExit := r.ExitedAt.Sub(exit).Abs() <= disconnectTimeout
+			if j == nil || !hasSameExit || hasStarted(r) || !j.moveToSession(call) || j == repeated {
+				continue
+			}
+			// Remove the record of the exit, so that the next exit gives all of the calls the same time again. If that
+			// fails, they still run together in this session.
+			_, number := splitRequestID(r.ID)
+			_, _ = h.resubmitRequest(ctx, j.action, max(1, number))
+		}
+	}
+	return nil
+}
+
+// moveToSession makes j run in the server of call's session. It returns false if j must not run in this process.
+func (j *job) moveToSession(call parsedCall) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.attempt.server == nil {
+		return false
+	}
+	j.attempt.server = call.server
+	j.attempt.session = call.session
+	return true
+}
+
+// belongsToLocalSession reports whether j's call was received here, or was moved to a session of this process.
+func (j *job) belongsToLocalSession() bool {
+	return j.wasReceivedHere() || j.lastClientAttempt().session != nil
 }

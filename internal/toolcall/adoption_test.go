@@ -198,3 +198,96 @@ func TestCallBehindAnOverdueOneStaysBehindItInOtherProcesses(t *testing.T) { // 
 		w.equal("the queued call", w.review(queued).Status, "withdrawn")
 	})
 }
+
+// A testSession is a client's session, which records the calls that run in its server.
+type testSession struct {
+	*fixture
+	ran []string // guarded by fixture.mu
+}
+
+func (s *testSession) call(n int) (id string) {
+	time.Sleep(time.Millisecond)
+	server := func(ctx context.Context, method string, params Object) (jsontext.Value, error) {
+		if method == "tools/call" {
+			s.mu.Lock()
+			s.ran = append(s.ran, string(Fields(params["arguments"])["n"]))
+			s.mu.Unlock()
+		}
+		return s.serve(ctx, method, params)
+	}
+	call := Call{Params: paramsOf("write", fmt.Sprintf(`{"n":%d}`, n)), Server: server, Session: s}
+	result := must.Value(s.holder.Call(s.Context(), call))
+	return DecodeOrZero[string](Fields(Fields(result)["_meta"])["pawl/requestId"])
+}
+
+func (s *testSession) calls() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Join(s.ran, " ")
+}
+
+// startSession replaces the holder with one that belongs to a new client.
+func (w *fixture) startSession() *testSession {
+	w.start()
+	w.holder.ClientConnected()
+	return &testSession{fixture: w}
+}
+
+func (s *testSession) exit() {
+	s.holder.Disconnected(s)
+	s.stop()
+	s.advanceTime(time.Minute)
+}
+
+func TestResumedAgentRunsTheCallsOfItsExitInItsServer(t *testing.T) { // [T6]
+	for name, c := range map[string]struct {
+		secondExit bool
+		next       int
+		want       string
+	}{
+		"it repeats the first call": {next: 1, want: "1 2 3"},
+		"it repeats the last call":  {next: 3, want: "1 2 3"},
+		"it exits a second time":    {secondExit: true, next: 1, want: "1 2 3"},
+		"it repeats none":           {next: 5, want: ""},
+	} {
+		withFixture(t, func(w *fixture) {
+			first := w.startSession()
+			ids := []string{first.call(1), first.call(2), first.call(3)}
+			first.exit()
+			unrelated := w.startSession()
+			ids = append(ids, unrelated.call(4))
+			unrelated.exit()
+			if c.secondExit {
+				second := w.startSession()
+				second.call(1)
+				second.exit()
+			}
+			w.approve(ids...)
+
+			resumed := w.startSession()
+			resumed.call(c.next)
+			w.advanceTime(time.Minute)
+			w.equal(name, resumed.calls(), c.want)
+			w.equal(name+": all calls", w.callArgs(), `{"n":1} {"n":2} {"n":3} {"n":4}`)
+		})
+	}
+}
+
+func TestApprovedCallsThatAnExitLeftBehindStayTogether(t *testing.T) { // [T6]
+	withFixture(t, func(w *fixture) {
+		traceTools(20*time.Second, w)
+		first := w.startSession()
+		w.approve(first.call(1), first.call(2), first.call(3), first.call(4))
+		w.advanceTime(5 * time.Second)
+		first.exit()
+
+		w.setTool(nil)
+		bystander := w.otherProcess() // it adopts any call that is free to start for adoptionGrace
+		bystander.start()
+		defer bystander.stop()
+		resumed := w.startSession()
+		resumed.call(2)
+		w.advanceTime(time.Minute)
+		w.equal("the resumed session's calls", resumed.calls(), "2 3 4")
+	})
+}

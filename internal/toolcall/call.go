@@ -151,14 +151,15 @@ func (h *Holder) recordDelivery(a action, r approvals.Review) {
 // disconnectTimeout limits how long an unavailable store can delay the end of a session.
 const disconnectTimeout = 2 * time.Second
 
-// Disconnected records for approvers that the agent has exited, in each pending request whose latest call had this
-// Call.Session. The requests stay open, and an identical call removes the mark.
+// Disconnected records that the agent has exited, in each request that hasn't started and whose latest call had this
+// Call.Session. Approvers see the mark, and resumeExitedSession uses it. The requests stay open, and an identical call
+// removes the mark.
 func (h *Holder) Disconnected(session any) {
 	ctx, cancel := context.WithTimeout(h.lifetime, disconnectTimeout)
 	defer cancel()
 	for _, j := range h.sortedJobs(func(j *job) bool { return j.lastClientAttempt().session == session }) {
 		r := j.status().request
-		if r.Status != rules.RequestWaiting {
+		if r.Status != rules.RequestWaiting && r.Status != rules.RequestApproved {
 			continue
 		}
 		err := h.annotate(ctx, j.action, r.ID, api.Annotation{Exited: true})

@@ -15,7 +15,7 @@ type toolResponse struct {
 	result    jsontext.Value // nil if there is none
 	rpcError  *Error
 	evicted   bool // result or rpcError was dropped to stay within maxUndeliveredBytes
-	overtaken bool // another call of the same caller has succeeded since
+	overtaken bool // another call of the same caller has run since
 }
 
 func (r toolResponse) size() int {
@@ -70,15 +70,14 @@ func (u *deliveryTracker) markPending(operationID string) {
 	}
 }
 
-// saveResponse caches a tool's response for the next identical call. A success marks the caller's other cached
-// responses as overtaken.
+// saveResponse caches a tool's response for the next identical call. It marks the caller's other cached responses as
+// overtaken.
 func (u *deliveryTracker) saveResponse(operationID string, caller identity, r toolResponse) {
-	succeeded := r.succeeded()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.remove(operationID)
 	for i, d := range u.pending {
-		if succeeded && d.ranHere && d.caller == caller {
+		if d.ranHere && d.caller == caller {
 			u.pending[i].overtaken = true
 		}
 	}

@@ -217,6 +217,9 @@ func (w *fixture) review(id string) approvals.Review {
 	return must.Value(w.bob(access.Audit).Review(w.Context(), id, nil))
 }
 
+// warnings returns what an approver is told about the caller's other calls, on one line.
+func (w *fixture) warnings(id string) string { return strings.Join(w.review(id).CallWarnings, " ") }
+
 func (w *fixture) answer(id string, approve bool, rights ...string) {
 	must.Value(w.bob(rights...).Answer(w.Context(), api.Answer{Seen: w.review(id).Seen, Approve: &approve}))
 }

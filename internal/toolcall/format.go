@@ -144,20 +144,16 @@ func parseRPCErrorCode(reason string) (code int64) {
 	return code
 }
 
-// withdrawalPrefix begins the reason of a call that Pawl withdrew, or failed without calling its tool. The ID of the
-// unsuccessful call follows, up to a comma.
-const withdrawalPrefix = "Pawl withdrew it, because it was queued behind the request "
-
 func withdrawalReason(blocker approvals.Review) string {
 	if failedCallOf(blocker) != "" { // name the call that caused all these withdrawals
 		return blocker.Reason
 	}
-	return withdrawalPrefix + blocker.ID + ", which " + describeState(blocker)
+	return rules.ToolWithdrawn + blocker.ID + ", which " + describeState(blocker)
 }
 
 // failedCallOf returns the ID of the call whose failure made Pawl withdraw r, or "" if Pawl didn't withdraw r.
 func failedCallOf(r approvals.Review) string {
-	rest, found := strings.CutPrefix(r.Reason, withdrawalPrefix)
+	rest, found := strings.CutPrefix(r.Reason, rules.ToolWithdrawn)
 	if !found || r.Status != rules.RequestWithdrawn && statusOf(r) != driver.Failed {
 		return ""
 	}

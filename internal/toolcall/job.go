@@ -45,7 +45,8 @@ type job struct {
 }
 
 // A clientAttempt is the client's latest call for a job. If only another process has received the call, only server
-// is set. Even that is nil if the call must not run in this process, and the job exists only to keep calls in order.
+// is set, and after moveToSession, also session. server is nil if the call must not run in this process, and the job
+// exists only to keep calls in order.
 type clientAttempt struct {
 	waitCtx     context.Context // ends when the call stops waiting
 	waited      wait.Stopwatch
@@ -147,8 +148,7 @@ func (h *Holder) runJob(j *job) {
 	h.mu.Unlock()
 	h.endTurn(j)
 	close(j.done)
-	// No queued call can start meanwhile, and a script that approves several calls in a row gets no error.
-	if hasFailed && wait.Sleep(h.lifetime, idlePollInterval) {
+	if hasFailed {
 		_, _, _ = h.withdrawBlocked(h.lifetime, j, false) // after an error, the next start or request does this
 	}
 }

@@ -97,15 +97,15 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 	if h.isIdleSession() && isDue(j.status().request) {
 		return false, nil
 	}
-	next, err := h.isNext(j)
-	if !next {
+	mayStart, err := h.updateQueue(j)
+	if !mayStart {
 		j.sinceUnblocked = nil
 		return false, err
 	}
 	if j.sinceUnblocked == nil {
 		j.sinceUnblocked = new(wait.Start())
 	}
-	mayRunHere := j.wasReceivedHere() || j.sinceUnblocked.Elapsed() >= adoptionGrace
+	mayRunHere := j.belongsToLocalSession() || j.sinceUnblocked.Elapsed() >= adoptionGrace
 	if !mayRunHere || !h.claimTurn(j) {
 		return false, nil
 	}
@@ -114,7 +114,7 @@ func (h *Holder) takeTurn(j *job) (bool, error) {
 		j.wakeUp()
 		return false, nil
 	}
-	if !j.wasReceivedHere() {
+	if !j.belongsToLocalSession() {
 		j.logAdoptionOnce.Do(func() {
 			h.options.Logger.Info("pawl: adopting a tool call that another process received",
 				"operation", j.operationID)
@@ -130,9 +130,10 @@ func (h *Holder) markQueueChanged(caller identity) {
 	}
 }
 
-// isNext reports whether the first two rules let j start. Jobs poll independently, and another process may have
-// received a call since the last scan, so isNext consults the store before it returns true.
-func (h *Holder) isNext(j *job) (bool, error) {
+// updateQueue stores the withdrawals that j's queue is owed, records j's blocker, and reports whether the first two
+// rules let j start. Jobs poll independently, and another process may have received a call since the last scan, so it
+// reads the store before it returns true.
+func (h *Holder) updateQueue(j *job) (mayStart bool, _ error) {
 	var blocker *approvals.Review
 	defer j.update(func(s *jobStatus) { s.blocker = blocker })
 	if findAwaited(j, h.jobsOf(j.caller), nil) != nil {

@@ -106,7 +106,7 @@ func (h *Holder) buildReply(input replyInput) agentReply {
 }
 
 // buildSuccessReply prefers the full result in memory to the stored one. It adds a note if the result is a replay, or
-// if other calls have succeeded since.
+// if other calls have run since.
 func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 	r := input.request
 	a := agentReply{request: r, result: decodeStoredResult(r.Result)}
@@ -122,7 +122,7 @@ func (h *Holder) buildSuccessReply(input replyInput) agentReply {
 			"This is the result of that run; nothing ran now. %s", r.ID, input.rerunHint())
 	case input.overtaken:
 		a.note = fmt.Sprintf("this is the result of the request %s. "+
-			"It ran earlier, and other calls have succeeded since. %s", r.ID, input.rerunHint())
+			"It ran earlier, and other calls have run since. %s", r.ID, input.rerunHint())
 	}
 	return a
 }
@@ -298,8 +298,9 @@ func textOf(result Object) string {
 	return strings.Join(texts, " ")
 }
 
-// encode returns the MCP result for the call with these params. The result omits isError only if the action succeeded.
-// If the server's error is one that the client must handle itself, encode returns that error instead.
+// encode returns the MCP result for the call with these params. The result omits isError only if the tool or an
+// operator reported success. If the server's error is one that the client must handle itself, encode returns that error
+// instead.
 func (a agentReply) encode(params Object) (jsontext.Value, error) {
 	if a.rpcError != nil && IsClientHandled(a.rpcError.Code) {
 		return nil, a.rpcError

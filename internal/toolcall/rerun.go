@@ -45,7 +45,7 @@ func (s successor) note() string {
 	case driver.Failed:
 		return fmt.Sprintf("%s failed: %.200q. ", r.ID, r.Reason)
 	case driver.Succeeded:
-		return fmt.Sprintf("Another call has succeeded since %s. ", r.ID)
+		return fmt.Sprintf("Another call has run since %s. ", r.ID)
 	}
 	return ""
 }
@@ -138,15 +138,15 @@ func (h *Holder) hasSuccessor(ctx context.Context, a action, r approvals.Review,
 	return false, nil
 }
 
-// Limits on the search in succeededSince.
+// Limits on the search in hasChangedSince.
 const (
-	successSearchPageSize = 100
-	maxSuccessSearchPages = 10
+	changeSearchPageSize = 100
+	maxChangeSearchPages = 10
 )
 
 // isOutdated reports whether the same call could have a different effect now than when r ran. That is the case if r's
 // error required the client to do something first, such as signing in, if the user declined its tool's question, or if
-// another of the caller's tool calls has succeeded since.
+// another of the caller's tool calls may have changed something since.
 func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (bool, error) {
 	neededUser := IsClientHandled(parseRPCErrorCode(r.Reason)) || strings.HasPrefix(r.Reason, rules.ToolDeclined)
 	if statusOf(r) != driver.Succeeded && neededUser {
@@ -159,26 +159,27 @@ func (h *Holder) isOutdated(ctx context.Context, a action, r approvals.Review) (
 	if since.IsZero() { // older servers don't report SettledAt
 		return false, nil
 	}
-	return h.succeededSince(ctx, a, r, since)
+	return h.hasChangedSince(ctx, a, r, since)
 }
 
-// succeededSince reports whether another of the caller's tool calls succeeded after since. It pages back through the
-// requests until it reaches one that is older than r, and returns false if it hits the page limit first.
-func (h *Holder) succeededSince(ctx context.Context, a action, r approvals.Review, since time.Time) (bool, error) {
+// hasChangedSince reports whether another of the caller's tool calls ended after since, and makes r outdated. It pages
+// back through the requests until it reaches one that is older than r, and returns false if it hits the page limit
+// first.
+func (h *Holder) hasChangedSince(ctx context.Context, a action, r approvals.Review, since time.Time) (bool, error) {
 	_, delivered := h.deliveries.receiptOf(r.OperationID)
 	later := func(other approvals.Review) bool {
-		if !rules.IsToolKind(other.Kind) || identityOf(other) != identityOf(r) || statusOf(other) != driver.Succeeded {
+		if !rules.IsToolKind(other.Kind) || identityOf(other) != identityOf(r) || !makesOutdated(other, r) {
 			return false
 		}
 		// After a restart, the agent may still be collecting the results of calls that were pending together. They must
 		// not make each other outdated, so they count only once this process has delivered r.
-		return other.AskedAt.After(since) || delivered && other.SettledAt.After(since)
+		return other.AskedAt.After(since) || delivered && endOf(other).After(since)
 	}
 	earlier := func(other approvals.Review) bool {
 		return other.Status != rules.RequestWaiting && other.AskedAt.Before(r.AskedAt)
 	}
-	f := approvals.Filter{Limit: successSearchPageSize}
-	for range maxSuccessSearchPages {
+	f := approvals.Filter{Limit: changeSearchPageSize}
+	for range maxChangeSearchPages {
 		page, err := h.backend.Reviews(ctx, f, a.from.Caller)
 		if err != nil {
 			return false, err
@@ -192,4 +193,14 @@ func (h *Holder) succeededSince(ctx context.Context, a action, r approvals.Revie
 		f.Cursor = page.Next
 	}
 	return false, nil
+}
+
+// makesOutdated reports whether a call that ended after r is a reason to run r again. After a success, any call that
+// has run is one: the agent reacts to its error, possibly by changing files that r reads. After a failure, it takes a
+// success, so that an agent that repeats two failing calls doesn't keep creating requests.
+func makesOutdated(other, r approvals.Review) bool {
+	if statusOf(r) != driver.Succeeded {
+		return statusOf(other) == driver.Succeeded
+	}
+	return other.OperationID != r.OperationID && hasStarted(other) && !inProgress(other)
 }

@@ -129,7 +129,7 @@ func TestSameCallAfterAnotherSuccessIsNew(t *testing.T) { // [T2]
 		w.callWithApproval("succeeded", "write", writeB)
 		w.start()
 		third := w.callWithApproval("succeeded", "write", writeA)
-		w.wantText(w.review(third.id).Why, first.id+" at", "Another call has succeeded since")
+		w.wantText(w.review(third.id).Why, first.id+" at", "Another call has run since")
 		w.equal("the third call", w.call("succeeded", "write", writeA).id, third.id)
 		w.equal("the calls", w.callArgs(), strings.Join([]string{writeA, smallCredit, writeB, writeA}, " "))
 	})
@@ -145,7 +145,7 @@ func TestFetchingAResultCreatesNoRequest(t *testing.T) {
 			r := w.call("succeeded", "write", arguments[i])
 			w.equal("the request", r.id, id)
 			w.equal("a repeat", r.replayed, false)
-			w.equal("a note about later calls", strings.Contains(r.text, "other calls have succeeded since"), i < 2)
+			w.equal("a note about later calls", strings.Contains(r.text, "other calls have run since"), i < 2)
 		}
 	})
 }
@@ -274,4 +274,22 @@ func TestFetchingResultsAfterARestartCreatesNoRequest(t *testing.T) {
 		}
 		w.equal("after its delivery", w.call("waiting", "write", arguments[0]).id, ids[0]+"/2")
 	})
+}
+
+func TestAnyCallThatHasRunMakesASuccessOutdated(t *testing.T) { // [T2]
+	const add, commit = `{"git":"add"}`, `{"git":"commit"}`
+	for _, status := range []string{"needs_reconciliation", "failed"} {
+		withFixture(t, func(w *fixture) {
+			if status == "failed" {
+				w.options.ErrorMeansFailed = []string{"write"}
+			}
+			first := w.callWithApproval("succeeded", "write", add)
+			w.answer(w.call("waiting", "write", `{"git":"push"}`).id, false)
+			w.equal("replayed after a denial", w.call("succeeded", "write", add).replayed, true)
+
+			w.respond(toolError("the hook rejects the commit"), nil)
+			w.callWithApproval(status, "write", commit)
+			w.equal(status+": the rerun follows", w.review(w.call("waiting", "write", add).id).After, first.id)
+		})
+	}
 }

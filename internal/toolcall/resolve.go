@@ -29,7 +29,7 @@ func (h *Holder) resolveRequest(ctx context.Context, call parsedCall) (resolvedR
 		max(cmp.Or(h.options.Wait, defaultHoldTimeout), 15*time.Second))
 	defer cancel()
 	var next successor
-	number, r, err := h.resubmitNewest(ctx, call.action)
+	number, r, err := h.resubmitNewest(ctx, call)
 	for {
 		if isNotFound(err) {
 			r, err = h.createRequest(ctx, call, number, next)
@@ -64,11 +64,15 @@ func isRejection(err error) bool {
 
 // resubmitNewest resubmits the newest request of an action that has several, and returns it with its number. Otherwise,
 // it returns the number 1 and ErrNotFound. Counting up from 1 wouldn't work, because old requests are purged.
-func (h *Holder) resubmitNewest(ctx context.Context, a action) (int, approvals.Review, error) {
+func (h *Holder) resubmitNewest(ctx context.Context, call parsedCall) (int, approvals.Review, error) {
+	a := call.action
 	if err := h.awaitScan(ctx); err != nil {
 		return 0, approvals.Review{}, err
 	}
 	if err := h.withdrawBeforeRequest(ctx, a.from); err != nil {
+		return 0, approvals.Review{}, err
+	}
+	if err := h.resumeExitedSession(ctx, call); err != nil { // before the resubmission removes the record of the exit
 		return 0, approvals.Review{}, err
 	}
 	if err := h.lookUpNumbers(ctx, a); err != nil {
@@ -143,10 +147,7 @@ func (h *Holder) createRequest(
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	queueNotes, err := h.failedCallNote(ctx, call.action, next.previous)
-	if err != nil {
-		return approvals.Review{}, err
-	}
+	var queueNotes string
 	for _, j := range h.sortedJobs(func(j *job) bool { return j.isFrom(call.from) && j.status().overdue }) {
 		queueNotes = overdueNote(j.status().request) + queueNotes
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -18,7 +17,7 @@ func (w *fixture) runAfterWithdrawal(failed, tool, arguments string) {
 	text := w.call("withdrawn", tool, arguments).text
 	w.wantText(text, "didn't run", failed)
 	w.wantNoText(text, "Don't try")
-	w.wantText(w.review(w.callWithApproval("succeeded", tool, arguments).id).Why, failed+" didn't succeed")
+	w.callWithApproval("succeeded", tool, arguments)
 }
 
 // failFirstOf approves the requests, and lets the first one's tool return an error.
@@ -47,11 +46,9 @@ func TestWithdrawalIsReportedOnceAcrossRestarts(t *testing.T) { // [T5]
 		w.advanceTime(2 * time.Hour)
 		w.start()
 		w.call("withdrawn", "write", withRerun("skip-00000000", arguments[1]))
-		success := api.Resolution{Outcome: api.Outcome{Status: api.Succeeded}, Reason: "the copy is complete"}
-		must.Value(w.bob(access.Operate).Resolve(w.Context(), w.review(ids[0]).OperationID, success))
 		w.start()
 		again := w.call("waiting", "write", withRerun("skip-00000000", arguments[1]))
-		w.wantText(w.review(again.id).Why, ids[0], "status is now succeeded")
+		w.wantText(w.warnings(again.id), "previous call returned an error", ids[0])
 		w.equal("the calls", w.callArgs(), `{"n":1}`)
 	})
 }
@@ -169,5 +166,16 @@ func TestUserLearnsWhatBlocksACall(t *testing.T) {
 		w.advanceTime(time.Minute)
 		w.wantText(explain(), ids[0], "didn't report success")
 		w.wantNoText(explain(), "disk")
+	})
+}
+
+func TestWithdrawalsFollowAFailureAtOnce(t *testing.T) { // [T5]
+	withFixture(t, func(w *fixture) {
+		ids, arguments := w.askInOrder(2)
+		w.respond(toolError("the disk is full"), nil)
+		w.approve(ids[0])
+		w.call("needs_reconciliation", "write", arguments[0])
+		w.advanceTime(0)
+		w.equal("the pending call", w.review(ids[1]).Status, "withdrawn")
 	})
 }

@@ -66,6 +66,31 @@ func TestHostsOutwaitTheProxy(t *testing.T) {
 	}
 }
 
+// These hosts send one turn's calls one at a time, and continue after an error, so nothing withdraws the delete [T7].
+func TestApproverOfADeleteSeesTheFailedCopy(t *testing.T) {
+	requireFullRun(t)
+	for _, h := range []host{claudeCode(), codex()} {
+		t.Run(h.name, func(t *testing.T) {
+			t.Parallel()
+			u := newUser(t, h)
+			u.followGuide()
+			u.model.setScript(runOnce("INSERT INTO archiv SELECT * FROM refunds" + parallelSep + "DELETE FROM refunds"))
+			host := u.start()
+			failedCopy := u.awaitRequest(host)
+			u.approve(failedCopy)
+			deletion := u.awaitRequest(host)
+			shown := strings.Join(strings.Fields(string(u.pawl("approvals", deletion.ID))), " ")
+			for _, want := range []string{"DELETE FROM refunds", "previous call returned an error", failedCopy.ID} {
+				if !strings.Contains(shown, want) {
+					u.Errorf("the approver doesn't see %q in: %s", want, shown)
+				}
+			}
+			u.pawl("deny", deletion.ID, "--seen", deletion.Seen)
+			u.awaitExit(host)
+		})
+	}
+}
+
 // requireFullRun runs the test in parallel under make hosts, and skips it otherwise.
 func requireFullRun(t *testing.T) {
 	if !isFullRun() {

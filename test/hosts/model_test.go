@@ -164,7 +164,8 @@ func (m *model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 const finalReply = "Done."
 
-// parallelSep separates statements that the model sends as parallel calls. Only anthropicEvents supports that.
+// parallelSep separates statements that the model sends as parallel calls. Only anthropicEvents and responseEvents
+// support that.
 const parallelSep = " & "
 
 func anthropicEvents(model string, c *toolCall) []object {
@@ -202,21 +203,22 @@ func anthropicEvents(model string, c *toolCall) []object {
 
 func responseEvents(c *toolCall) []object {
 	id := rand.Text()
-	item := object{
-		"type": "message", "role": "assistant", "id": id,
-		"content": []object{{"type": "output_text", "text": finalReply}},
-	}
-	if c != nil {
-		item = object{
-			"type": "function_call", "call_id": id,
-			"namespace": c.namespace, "name": c.name, "arguments": asJSON(c.arguments),
+	events := []object{{"type": "response.created", "response": object{"id": id}}}
+	addItem := func(item object) { events = append(events, object{"type": "response.output_item.done", "item": item}) }
+	if c == nil {
+		addItem(object{
+			"type": "message", "role": "assistant", "id": id,
+			"content": []object{{"type": "output_text", "text": finalReply}},
+		})
+	} else {
+		for sql := range strings.SplitSeq(c.arguments["sql"].(string), parallelSep) {
+			addItem(object{
+				"type": "function_call", "call_id": rand.Text(),
+				"namespace": c.namespace, "name": c.name, "arguments": asJSON(object{"sql": sql}),
+			})
 		}
 	}
-	return []object{
-		{"type": "response.created", "response": object{"id": id}},
-		{"type": "response.output_item.done", "item": item},
-		{"type": "response.completed", "response": object{"id": id}},
-	}
+	return append(events, object{"type": "response.completed", "response": object{"id": id}})
 }
 
 func chatEvents(c *toolCall) []object {

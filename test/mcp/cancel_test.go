@@ -101,7 +101,7 @@ func TestStoppingAToolWithdrawsTheCallBehindIt(t *testing.T) { // [T5]
 		w.wantText(a.retryUntil("withdrawn", createTool, `{}`).text, first, "was canceled", "didn't run")
 		w.wantText(w.runPawl(0, "approvals", second), first, "was canceled")
 		w.wantCalls(1)
-		w.wantText(w.runPawl(0, "approve", a.call("waiting", createTool, `{}`).id), first, "needs_reconciliation")
+		w.wantText(w.runPawl(0, "approve", a.call("waiting", createTool, `{}`).id), first, "has an unknown outcome")
 		a.retryUntil("succeeded", createTool, `{}`)
 	})
 }

@@ -180,6 +180,39 @@ func TestWatchOmitsEarlierToolErrors(t *testing.T) {
 	})
 }
 
+func TestEveryCommandShowsThePreviousCallsError(t *testing.T) { // [T7]
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		const warning = "WARNING: The agent's previous call returned an error"
+		w.clearConfig()
+		a := w.agent()
+		s := w.startInPTY("approvals", "--watch")
+		failed := a.call("waiting", createTool, `{"fail":1}`).id
+		s.awaitText(failed, prompt)
+		s.typeText("y\n")
+		a.retryUntil("needs_reconciliation", createTool, `{"fail":1}`)
+		next := a.call("waiting", createTool, creditArgs).id
+		s.awaitText("Unknown outcome: "+failed, next, warning, failed, prompt)
+
+		w.startInPTY("approve", next).awaitText(warning, failed, "Type yes")
+		w.startInPTY("approvals", next).awaitText(warning, failed)
+
+		corrected := a.call("waiting", createTool, `{"account":"b"}`).id
+		s.awaitText("have changed", next, "can run before", corrected, prompt)
+	})
+}
+
+func TestDuplicateThatNeverRanCannotBeRepeated(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.clearConfig()
+		a := w.agent()
+		denied := a.call("waiting", createTool, `{"account":"a"}`).id
+		w.runPawl(0, "deny", denied)
+		again := a.call("waiting", createTool, `{"account":"a","pawl_again":"`+denied+`"}`).id
+		shown := w.startInPTY("approve", again).awaitText("the same action exists under another ID", "Type yes")
+		w.wantNoText(shown, "can repeat it")
+	})
+}
+
 func TestWatchOnAServer(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		const token = "the-token-of-bob-0123456789"
