@@ -238,6 +238,9 @@ func (w *watcher) awaitOutcome(ctx context.Context, b backend, r approvals.Revie
 			return
 		}
 	}
+	if r.Status == driver.Failed.String() {
+		display.Printf("%q failed: %.300q\n", r.ID, r.Reason)
+	}
 	w.unknownInterval = 0
 }
 

@@ -24,8 +24,8 @@ const (
 	// maxCallsRead limits each of the three reads in readOtherCalls.
 	maxCallsRead = 50
 
-	maxOvertakenShown = 3
-	maxExcerptChars   = 100
+	maxCallsShown   = 3 // for each type of warning
+	maxExcerptChars = 100
 )
 
 // buildCallWarnings returns the warnings for the approver of a pending tool call. They cover the caller's calls to all
@@ -36,14 +36,19 @@ func (d *Desk) buildCallWarnings(ctx context.Context, user User, call *driver.Re
 		return nil, err
 	}
 	var warnings []string
-	if failure := others.lastFailure; failure != nil && others.recoveredAt.IsZero() {
-		warnings = append(warnings, "The agent's previous call "+d.describeCall(user, *failure))
+	failures := others.failuresAt(call, time.Time{})
+	for i, failure := range failures[:min(len(failures), maxCallsShown)] {
+		subject := "An earlier call "
+		if i == 0 {
+			subject = "The agent's previous call "
+		}
+		warnings = append(warnings, subject+d.describeCall(user, failure))
 	}
 	overtaken := others.overtakenBy(call)
-	for _, other := range overtaken[:min(len(overtaken), maxOvertakenShown)] {
+	for _, other := range overtaken[:min(len(overtaken), maxCallsShown)] {
 		warnings = append(warnings, "This call can run before a call that "+d.describeCall(user, other))
 	}
-	if more := len(overtaken) - maxOvertakenShown; more > 0 {
+	if more := len(overtaken) - maxCallsShown; more > 0 {
 		warnings = append(warnings, fmt.Sprintf("This call can also run before %d more.", more))
 	}
 	if others.incomplete {
@@ -55,13 +60,10 @@ func (d *Desk) buildCallWarnings(ctx context.Context, user User, call *driver.Re
 
 // otherCalls are a caller's tool calls, apart from the one that is displayed.
 type otherCalls struct {
-	open        []driver.Known // oldest request first
-	lastFailure *driver.Known  // the last call that ended without a success, or nil
-	incomplete  bool           // an open call, or the last one that ended, may be missing
-
-	// recoveredAt is when the first successful call was requested after lastFailure had ended, or zero. An earlier
-	// request can't be a correction, even if its tool succeeds later.
-	recoveredAt time.Time
+	open       []driver.Known // oldest request first
+	succeeded  []driver.Known
+	failed     []driver.Known // ended without a success, the last to end first
+	incomplete bool           // an open call, or the last one that ended, may be missing
 }
 
 // readOtherCalls reads the caller's pending, approved, and newest requests. The stages are in the order in which a
@@ -97,19 +99,32 @@ func classifyCalls(all []driver.Known) (calls otherCalls) {
 		switch {
 		case isOpenCall(known):
 			calls.open = append(calls.open, known)
-		case hasSucceeded(known):
-			if calls.lastFailure != nil && calls.recoveredAt.IsZero() &&
-				!known.Request.AskedAt.Before(endOfCall(*calls.lastFailure)) {
-				calls.recoveredAt = known.Request.AskedAt
-			}
+		case rules.RequestStatus(known) == driver.Succeeded.String():
+			calls.succeeded = append(calls.succeeded, known)
 		case known.Operation != nil && strings.HasPrefix(known.Operation.Reason, rules.ToolWithdrawn):
-			// It would hide the failure that made Pawl withdraw it.
-		case calls.lastFailure == nil || !endOfCall(known).Before(endOfCall(*calls.lastFailure)):
-			calls.lastFailure = &known
-			calls.recoveredAt = time.Time{}
+			// The approver needs the failure that made Pawl withdraw it.
+		default:
+			calls.failed = append(calls.failed, known)
 		}
 	}
+	slices.SortStableFunc(calls.failed, func(a, b driver.Known) int { return endOfCall(b).Compare(endOfCall(a)) })
 	return calls
+}
+
+// failuresAt returns the unsuccessful calls that no success has followed. A success counts only if it was requested
+// after the failure, on the server of the failure or of call. Otherwise, it can't be the correction, and may belong to
+// another job. If t isn't zero, the success must also have been requested before t.
+func (calls otherCalls) failuresAt(call *driver.Request, t time.Time) []driver.Known {
+	server := parseCallDetails(call).Server
+	return slices.DeleteFunc(slices.Clone(calls.failed), func(failure driver.Known) bool {
+		servers := []string{server, parseCallDetails(failure.Request).Server}
+		end := endOfCall(failure)
+		return slices.ContainsFunc(calls.succeeded, func(success driver.Known) bool {
+			askedAt := success.Request.AskedAt
+			return !askedAt.Before(end) && (t.IsZero() || askedAt.Before(t)) &&
+				slices.Contains(servers, parseCallDetails(success.Request).Server)
+		})
+	})
 }
 
 // overtakenBy returns the open calls that call wouldn't wait for if it were approved now.
@@ -117,8 +132,7 @@ func classifyCalls(all []driver.Known) (calls otherCalls) {
 // Running before a later call that is still pending is what the agent asked for, so that counts only after a failure.
 // The later call can then be the correction, which the agent sent before it repeated this call.
 func (calls otherCalls) overtakenBy(call *driver.Request) (overtaken []driver.Known) {
-	followsFailure := calls.lastFailure != nil &&
-		(calls.recoveredAt.IsZero() || calls.recoveredAt.After(call.AskedAt))
+	followsFailure := len(calls.failuresAt(call, call.AskedAt)) > 0
 	for _, other := range calls.open {
 		isPending := rules.RequestStatus(other) == rules.RequestWaiting
 		isLater := other.Request.AskedAt.After(call.AskedAt)
@@ -133,10 +147,6 @@ func (calls otherCalls) overtakenBy(call *driver.Request) (overtaken []driver.Kn
 
 func compareRequestTimes(a, b driver.Known) int {
 	return rules.NewestFirst(positionOf(b), positionOf(a))
-}
-
-func hasSucceeded(known driver.Known) bool {
-	return rules.RequestStatus(known) == driver.Succeeded.String()
 }
 
 func isOpenCall(known driver.Known) bool {
@@ -165,9 +175,13 @@ func endOfCall(known driver.Known) time.Time {
 
 // describeCall returns a call's state, and, if the user can read it, its ID, its arguments, and any reason.
 func (d *Desk) describeCall(user User, known driver.Known) string {
+	const layout = "2006-01-02 15:04 UTC"
 	text := describeCallState(known)
-	if !isOpenCall(known) {
-		text += " (" + endOfCall(known).UTC().Format("2006-01-02 15:04 UTC") + ")"
+	switch exitedAt := known.Request.ExitedAt; {
+	case !isOpenCall(known):
+		text += " (" + endOfCall(known).UTC().Format(layout) + ")"
+	case !exitedAt.IsZero():
+		text += " (its agent exited at " + exitedAt.UTC().Format(layout) + ")"
 	}
 	if !d.canRead(user, known) {
 		return text + ". You can't read that call."
@@ -186,6 +200,8 @@ func describeCallState(known driver.Known) string {
 		return "is awaiting approval"
 	case rules.RequestApproved:
 		return "is approved but hasn't run"
+	case driver.Admitted.String(), driver.Unknown.String():
+		return "hasn't finished"
 	case driver.NeedsReconciliation.String():
 		if rules.IsToolAnswer(known.Operation.Reason) {
 			return "returned an error, so it may have failed"

@@ -31,7 +31,7 @@ func (h *Holder) probeBeforeFirstCall(j *job) (tool, error) {
 
 // resumeExitedSession keeps together the calls that an agent left behind when it exited. If call repeats one of them,
 // the others run in its server too, because they can depend on that server's state, such as an open transaction [T6].
-// The store has no session ID, so the calls of one session are those whose exit was recorded at the same time.
+// The store has no session ID, so the calls of one session are those with the same agent and time of exit.
 func (h *Holder) resumeExitedSession(ctx context.Context, call parsedCall) error {
 	isRepeated := func(j *job) bool { return j.name == call.name && !hasStarted(j.status().request) }
 	for _, repeated := range h.sortedJobs(isRepeated) {
@@ -39,13 +39,13 @@ func (h *Holder) resumeExitedSession(ctx context.Context, call parsedCall) error
 		if err != nil {
 			return err
 		}
-		exit := q[repeated.operationID].ExitedAt
-		if exit.IsZero() {
+		left := q[repeated.operationID]
+		if left.ExitedAt.IsZero() {
 			continue
 		}
 		for _, r := range q.sorted() {
 			j := h.jobOf(r.OperationID)
-			hasSameExit := r.ExitedAt.Sub(exit).Abs() <= disconnectTimeout
+			hasSameExit := r.Agent == left.Agent && r.ExitedAt.Sub(left.ExitedAt).Abs() <= disconnectTimeout
 			if j == nil || !hasSameExit || hasStarted(r) || !j.moveToSession(call) || j == repeated {
 				continue
 			}

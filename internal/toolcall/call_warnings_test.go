@@ -80,6 +80,24 @@ func TestSuccessOfAnEarlierRequestHidesNoFailure(t *testing.T) { // [T7]
 	})
 }
 
+func TestAnotherJobHidesNoFailure(t *testing.T) { // [T7]
+	withFixture(t, func(w *fixture) {
+		failed := w.call("waiting", "write", copyWithTypo).id
+		w.failFirstOf(failed)
+		denied := w.call("waiting", "write", `{"sql":"drop"}`).id
+		w.answer(denied, false)
+		next := w.call("waiting", "write", deleteOrders).id
+
+		job := w.otherProcess()
+		job.options.Name = "another job"
+		defer job.stop()
+		job.answer(job.call("waiting", "write", copyWithTypo).id, false)
+		job.call("succeeded", "credit", `{"amount":1}`)
+		w.wantText(w.warnings(next), "previous call was denied", denied, "An earlier call returned an error", failed)
+		w.wantNoText(w.warnings(job.call("waiting", "write", copyOrders).id), failed)
+	})
+}
+
 func TestApproverLearnsWhichCallsThisOneCanOvertake(t *testing.T) { // [T7]
 	withFixture(t, func(w *fixture) {
 		ids, _ := w.askInOrder(6)

@@ -201,6 +201,19 @@ func TestEveryCommandShowsThePreviousCallsError(t *testing.T) { // [T7]
 	})
 }
 
+func TestWatchShowsTheFailureOfTheCallThatItApproved(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.clearConfig()
+		w.options.ErrorMeansFailed = []string{createTool}
+		a := w.agent()
+		s := w.startInPTY("approvals", "--watch")
+		failed := a.call("waiting", createTool, `{"fail":1}`).id
+		s.awaitText(failed, prompt)
+		s.typeText("y\n")
+		s.awaitText(`"` + failed + `" failed: `)
+	})
+}
+
 func TestDuplicateThatNeverRanCannotBeRepeated(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.clearConfig()

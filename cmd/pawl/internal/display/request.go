@@ -45,7 +45,7 @@ func WarningSummary(list []approvals.Review) string {
 			calls = append(calls, id)
 		}
 	}
-	return listWarned("read above about the agent's other calls", calls) +
+	return listWarned("other calls of the agent may matter", calls) +
 		listWarned("the same action exists under another ID", duplicates)
 }
 
