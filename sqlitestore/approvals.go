@@ -188,6 +188,22 @@ func (s *Store) CountWaiting(ctx context.Context) (n int, oldest time.Duration, 
 	return n, oldest, err
 }
 
+// closeStartedRequests removes the requests that have started from the index of open requests, if this process has
+// started enough of them. It writes nothing in an idle process.
+func (s *Store) closeStartedRequests(ctx context.Context) {
+	n := s.unclosed.Load()
+	if n < rules.CloseAfterAdmissions || !s.unclosed.CompareAndSwap(n, 0) {
+		return
+	}
+	// The list is correct without this write, and Purge catches up.
+	_, _ = write(ctx, s, driver.ErrUnavailable, func(t *txn) (int64, error) {
+		if !t.hasRequests() {
+			return 0, nil
+		}
+		return t.write("close_started")
+	})
+}
+
 // maintainRequests removes expired and started requests from the indexes of open requests. Neither an expiry nor
 // an admission updates the request's row, so the indexes would otherwise keep growing. It also updates
 // the tables that serve as indexes.

@@ -19,6 +19,7 @@ func (s *Store) Requests(ctx context.Context, f driver.RequestFilter) (page driv
 	read := s.readList
 	if f.Stage == driver.StageApproved { // approved actions start from this list, so don't queue it [Q9]
 		read = s.read
+		s.closeStartedRequests(ctx)
 	}
 	err = read(ctx, func(t *txn) error {
 		found, err := t.listRequests(f, at, id)

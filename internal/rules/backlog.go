@@ -19,3 +19,7 @@ func ExpiringFrom(request *driver.Request) time.Time {
 	left := min(request.AnswerBy.Sub(request.AskedAt)/4, ExpiringWithin)
 	return request.AnswerBy.Add(-left.Truncate(time.Microsecond))
 }
+
+// CloseAfterAdmissions is how many stored grants a SQL store admits before it removes the started requests from its
+// index of approved requests. An admission doesn't update its request, so each list would otherwise read them all.
+const CloseAfterAdmissions = 64

@@ -129,15 +129,26 @@ SELECT count(*), statement_timestamp(), coalesce(min(r.asked_at), statement_time
 -- $1 the longest remaining time that counts as expiring  $2 the period in which expiries count
 -- $3 how many of the newest requests to search for expiries  $4 how long a notification can be due and still
 -- count
+--
+-- A request's own columns usually have its deadline, so only those with a deadline in the period need a lookup of
+-- their operation. An older version of Pawl can have cleared stage_until.
 WITH newest AS MATERIALIZED (
-    SELECT r.id, r.answer_by FROM pawl.requests AS r
+    SELECT r.id, CASE WHEN r.approved_at IS NULL THEN r.answer_by ELSE r.stage_until END AS deadline
+      FROM pawl.requests AS r
      WHERE r.asked_at > '-infinity'
      ORDER BY r.asked_at DESC, r.id DESC
      LIMIT $3::integer
+), due AS MATERIALIZED (
+    SELECT r.id FROM newest AS r
+     WHERE r.deadline IS NULL OR r.deadline <= statement_timestamp() AND r.deadline > statement_timestamp() - $2::interval
+), unstarted AS MATERIALIZED (
+    SELECT id FROM due
+    EXCEPT
+    SELECT o.id FROM pawl.operations AS o WHERE o.id = ANY (ARRAY(SELECT id FROM due)) -- one pass in index order
 ), unused AS MATERIALIZED (
-    SELECT coalesce((SELECT g.expires_at FROM pawl.grants AS g WHERE g.id = r.id), r.answer_by) AS deadline
-      FROM newest AS r
-     WHERE (SELECT o.id FROM pawl.operations AS o WHERE o.id = r.id) IS NULL
+    SELECT coalesce((SELECT g.expires_at FROM pawl.grants AS g WHERE g.id = u.id),
+                    (SELECT r.answer_by FROM pawl.requests AS r WHERE r.id = u.id)) AS deadline
+      FROM unstarted AS u
 )
 SELECT (SELECT count(*) FROM pawl.requests AS r
          WHERE r.stage = 1 AND r.kind <> ''
@@ -158,5 +169,16 @@ UPDATE pawl.requests SET stage = 0
           AND (r.stage_until <= statement_timestamp() OR r.stage = 2 AND (SELECT true FROM pawl.operations AS o WHERE o.id = r.id))
           AND (SELECT @session FROM pawl.meta AS m WHERE m.one)          -- [A1, A11]
         LIMIT $1::integer
+          FOR UPDATE OF r SKIP LOCKED))
+RETURNING id
+
+-- name: close_started
+-- Like "close_requests", for the approved requests that have started. It doesn't read the pending ones.
+UPDATE pawl.requests SET stage = 0
+ WHERE id = ANY (ARRAY(
+       SELECT r.id FROM pawl.requests AS r
+        WHERE r.stage = 2 AND r.kind <> '' AND (SELECT true FROM pawl.operations AS o WHERE o.id = r.id)
+          AND (SELECT @session FROM pawl.meta AS m WHERE m.one)          -- [A1, A11]
+        LIMIT 5000
           FOR UPDATE OF r SKIP LOCKED))
 RETURNING id

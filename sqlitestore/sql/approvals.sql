@@ -103,3 +103,12 @@ WHERE rowid IN (
     FROM pawl_requests AS r
     WHERE stage > 0 AND (stage_until <= ?1 OR stage = 2 AND EXISTS (SELECT 1 FROM pawl_operations AS o WHERE o.id = r.id))
     LIMIT ?2)
+
+-- name: close_started
+-- Like "close_requests", for the approved requests that have started.
+UPDATE pawl_requests SET stage = 0
+WHERE rowid IN (
+    SELECT rowid
+    FROM pawl_requests AS r INDEXED BY pawl_requests_open
+    WHERE stage > 0 AND stage = 2 AND EXISTS (SELECT 1 FROM pawl_operations AS o WHERE o.id = r.id)
+    LIMIT 1000)
