@@ -1,0 +1,117 @@
+// Runs the approval flow of a TypeScript service: a request returns at once, an approver decides later, and a worker
+// runs the action. The arguments are "pawl" or "dbos", and the path from which to import that package.
+//
+// For each line of input, it prints one number:
+//   delay COUNT          the median milliseconds from the approver's click to the start of the action
+//   rate COUNT CALLERS   how many actions ran per second
+//   workers COUNT        0, after it has started that many more workers
+
+import { Agent, request } from "node:http";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const [name, packagePath] = process.argv.slice(2);
+const agent = new Agent({ keepAlive: true });
+const onStart = new Map(); // by order ID
+
+function perform({ order }) {
+  onStart.get(order)(performance.now());
+  onStart.delete(order);
+  return order;
+}
+
+async function sendAsApprover(path, body) {
+  const headers = { Authorization: `Bearer ${process.env.APPROVER_TOKEN}`, "Content-Type": "application/json" };
+  const options = { agent, headers, method: body ? "POST" : "GET" };
+  const response = await new Promise((resolve, reject) => {
+    request(process.env.APPROVER_SERVER + path, options, resolve)
+      .on("error", reject)
+      .end(JSON.stringify(body));
+  });
+  const content = await text(response);
+  if (response.statusCode !== 200) throw new Error(`${path}: ${response.statusCode} ${content}`);
+  return JSON.parse(content);
+}
+
+async function startPawl() {
+  const { Pawl } = await import(packagePath);
+  const startWorker = () => {
+    const pawl = new Pawl();
+    const action = pawl.action("refund", { perform: (_, details) => perform(details), find: () => undefined });
+    pawl.worker();
+    return action;
+  };
+  const refund = startWorker();
+  return {
+    startWorker,
+    ask: async (details) => (await refund.ask(details.order, details, { user: "alice" })).operationId,
+    read: async (id) => (await sendAsApprover(`/v1/approvals/${id}`)).seen,
+    approve: (seen) => sendAsApprover("/v1/answers", { seen, approve: true }),
+  };
+}
+
+async function startDbos() {
+  const { DBOS } = createRequire(`${packagePath}/`)("@dbos-inc/dbos-sdk");
+  const awaitApproval = async (details) => {
+    if (await DBOS.recv("approval", 3600)) await DBOS.runStep(async () => perform(details), { name: "pay" });
+  };
+  const refund = DBOS.registerWorkflow(awaitApproval, { name: "refund" });
+  DBOS.setConfig({
+    name: "flow",
+    systemDatabaseUrl: process.env.DATABASE,
+    systemDatabasePoolSize: 16,
+    runAdminServer: false,
+    logLevel: "error",
+  });
+  await DBOS.launch();
+  return {
+    ask: async (details) => (await DBOS.startWorkflow(refund, { workflowID: details.order })(details)).workflowID,
+    read: async (id) => (await DBOS.getWorkflowStatus(id)).workflowID,
+    approve: (id) => DBOS.send(id, true, "approval"),
+  };
+}
+
+const system = await (name === "pawl" ? startPawl() : startDbos());
+
+/** Returns after the approval. Its delay resolves when the action starts. */
+async function requestAndApprove(pauseMs) {
+  const order = crypto.randomUUID();
+  const started = new Promise((resolve) => onStart.set(order, resolve));
+  const seen = await system.read(await system.ask({ order, amount: "250.00" }));
+  if (pauseMs) await sleep(pauseMs);
+  const clicked = performance.now();
+  await system.approve(seen);
+  return { delay: started.then((at) => at - clicked) };
+}
+
+const commands = {
+  // The approvals are far enough apart not to overlap, and out of step with every polling interval.
+  async delay(count) {
+    const flows = await Promise.all(Array.from({ length: count }, (_, i) => requestAndApprove(1000 + i * 373)));
+    const delays = await Promise.all(flows.map((flow) => flow.delay));
+    return delays.sort((a, b) => a - b)[count >> 1];
+  },
+  async rate(count, callers) {
+    const begin = performance.now();
+    const flows = [];
+    let left = count;
+    const call = async () => {
+      while (left-- > 0) flows.push(await requestAndApprove(0));
+    };
+    await Promise.all(Array.from({ length: callers }, call));
+    await Promise.all(flows.map((flow) => flow.delay));
+    return (count * 1000) / (performance.now() - begin);
+  },
+  workers(count) {
+    for (let i = 0; i < count; i++) system.startWorker();
+    return 0;
+  },
+};
+
+for await (const line of createInterface(process.stdin)) {
+  const [command, ...numbers] = line.split(" ");
+  console.log(await commands[command](...numbers.map(Number)));
+}
+process.exit();
