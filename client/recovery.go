@@ -42,18 +42,41 @@ func (c *Client) runRecoveryLoop() {
 	defer running.Wait()
 	backoff := wait.Backoff{First: recoveryInterval, Longest: maxRecoveryBackoff}
 	wait.Sleep(c.background, recoveryInterval)
-	// Poll without retries, because a retry would skip the check of delayedOwners.
-	starter := c.newRecoveryStarter(c.background, c.server.PollTasksOnce, &running)
+	canWait := false // whether a response in this round has allowed a long poll
+	poll := func(ctx context.Context, body api.Recovery) ([]api.Task, error) {
+		list, err := c.server.PollTasksOnce(ctx, body) // a retry would skip the check of delayedOwners
+		canWait = canWait || list.CanWait
+		return list.Tasks, err
+	}
+	starter := c.newRecoveryStarter(c.background, poll, &running)
 	c.recoverySlots.RunFillLoop(c.background, recoveryInterval, c.kinds(), starter, func(err error) {
+		isReady := false
 		if err == nil {
 			backoff.Reset()
-			return
+			isReady = canWait && c.awaitReady()
+		} else {
+			c.emitEvent(c.background, core.EventTakeover, Task{}, 0, err)
+			if driver.ClassOf(err) != driver.ErrUnavailable { // don't back off in an outage: work must resume soon
+				backoff.Sleep(c.background, nil)
+			}
 		}
-		c.emitEvent(c.background, core.EventTakeover, Task{}, 0, err)
-		if driver.ClassOf(err) != driver.ErrUnavailable { // don't back off in an outage: work must resume soon after
-			backoff.Sleep(c.background, nil)
+		canWait = false
+		if !isReady {
+			wait.Sleep(c.background, recoveryInterval)
 		}
 	})
+}
+
+// awaitReady long-polls until the server may have tasks, and returns true. It returns false if the worker must sleep.
+func (c *Client) awaitReady() bool {
+	for {
+		stopwatch := wait.Start()
+		state, err := c.server.WaitForTasks(c.background, c.kinds())
+		// The next poll for tasks reports a lasting error. A busy or stopping server responds at once.
+		if err != nil || state.Ready || stopwatch.Elapsed() < recoveryInterval {
+			return err == nil && state.Ready
+		}
+	}
 }
 
 // delayedOwners counts the task owners in this process that haven't called the provider, and have been unable to reach

@@ -15,7 +15,7 @@ credentials:
   support-app: {token_file: support-app.token, rights: [execute, on_behalf]}
 
 approvals:
-  - {kind: refund.create, role: lead}
+  - {kind: refund.create, role: lead, start_at_once: true} # the application's worker runs each refund
 
 # The application must name each requester by their address at this domain, or by a name in people.
 people_domain: example.com

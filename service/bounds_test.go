@@ -86,6 +86,9 @@ func boundRequests(t *testing.T, call string) (all []boundRequest) {
 				r.call = strings.Replace(call, "{"+name+"}", url.PathEscape(text), 1)
 			case "query":
 				r.call += "?" + queryOf(name, v.value)
+				if call == "GET /v1/tasks/ready" { // it needs both parameters, and must not wait for long
+					r.call += map[string]string{"kind": "&wait=0s", "wait": "&kind=credit.create"}[name]
+				}
 			case "header":
 				r.headers = []string{name, text}
 			}

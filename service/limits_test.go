@@ -80,7 +80,7 @@ func TestEveryRouteReportsStoreFailures(t *testing.T) {
 
 func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 	s := newServer(t)
-	withoutStore := []string{"POST /v1/exports", "GET /v1/kinds/credit.create"}
+	withoutStore := []string{"POST /v1/exports", "GET /v1/kinds/credit.create", "GET /v1/tasks/ready"}
 	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), withoutStore...) {
 		r := s.call(lowRateToken, call, "")
 		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed

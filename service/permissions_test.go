@@ -37,6 +37,7 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 		"POST /v1/tasks/" + id + "/confirm":           400,
 		"POST /v1/tasks/" + id + "/status":            400,
 		"GET /v1/kinds/credit.create":                 200,
+		"GET /v1/tasks/ready?kind=credit.create":      403,
 		"POST /v1/tasks/waiting":                      403,
 		"POST /v1/tasks/" + id + "/resume":            400,
 		"POST /v1/tasks/" + id + "/report":            400,

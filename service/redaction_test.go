@@ -60,7 +60,8 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 	for i, fault := range storeErrors() {
 		s.fault.Store(&fault)
 		for j, route := range service.Routes() {
-			withoutStore := route == "POST /v1/exports" || route == "GET /v1/kinds/{kind}"
+			withoutStore := route == "POST /v1/exports" || route == "GET /v1/kinds/{kind}" ||
+				route == "GET /v1/tasks/ready"
 			if !strings.Contains(route, " /v1/") || withoutStore {
 				continue
 			}

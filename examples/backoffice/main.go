@@ -58,8 +58,8 @@ func run(ctx context.Context, password string, serve func(http.Handler) error) e
 	defer gate.Close()
 	desk, err := approvals.New(ctx, gate,
 		approvals.Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true},
-		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead"},
-		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead"})
+		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead", StartAtOnce: true},
+		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead", StartAtOnce: true})
 	if err != nil {
 		return err
 	}

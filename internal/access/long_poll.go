@@ -37,6 +37,26 @@ func (s *Session) WaitForOperation(
 	})
 }
 
+// WaitForTasks waits until the caller should call RecoverTasks for these kinds, or the wait ends. It needs the same
+// permissions, and writes nothing.
+func (s *Session) WaitForTasks(ctx context.Context, kinds []string, p WaitOptions) (api.Readiness, error) {
+	if err := s.Require(Execute); err != nil {
+		return api.Readiness{}, err
+	}
+	if err := s.Require(OnBehalf); err != nil { // [S1]
+		return api.Readiness{}, err
+	}
+	if len(kinds) == 0 || len(kinds) > maxAwaitedKinds {
+		return api.Readiness{}, errInvalid("name 1 to %d kinds that you perform in kind", maxAwaitedKinds)
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.Limit)
+	defer cancel()
+	ready, err := s.gates.taskGate.AwaitTasks(ctx, kinds, p.Stop)
+	return api.Readiness{Ready: ready}, err
+}
+
+const maxAwaitedKinds = 1000
+
 // awaitResult calls read until the result is no longer pending, a read fails, or the wait ends. At the end of the wait,
 // it returns the latest result without an error.
 //

@@ -232,6 +232,9 @@ func (s *Session) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Ta
 	return tasks, err
 }
 
+// CanWaitForTasks reports whether a worker for these kinds should use WaitForTasks between calls of RecoverTasks.
+func (s *Session) CanWaitForTasks(kinds []string) bool { return s.gates.taskGate.CanStartAtOnce(kinds) }
+
 // viewTask converts a task into its response body. Start stopwatch before the store call, so that the store's latency
 // counts against the task's deadlines.
 func viewTask(t core.Task, stopwatch wait.Stopwatch) (v api.Task) {

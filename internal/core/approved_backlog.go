@@ -18,7 +18,7 @@ import (
 // action whose grant expires first has priority.
 
 // headStart returns how long background work leaves a newly approved action to its requester. A waiting requester sees
-// an approval within about a second.
+// an approval within about a second. An action whose rule starts it at once has no head start.
 func (g *Gate) headStart() time.Duration { return 2 * g.identity.Timings.RecoveryInterval }
 
 // An approvedAction is an action that was approved, and hadn't started when it was read.
@@ -33,7 +33,7 @@ type approvedAction struct {
 // use while the whole backlog is sorted.
 const maxCachedDetails = 1024
 
-// readApproved returns all unstarted actions within limits that were approved at least headStart ago, ordered by grant
+// readApproved returns all unstarted actions within limits whose head start has passed, ordered by grant
 // expiry. No index has that order, so it sorts in memory. Grants expire within minutes, so the number of these actions
 // doesn't grow with the store's history.
 func (g *Gate) readApproved(
@@ -49,7 +49,7 @@ func (g *Gate) readApproved(
 		}
 		for _, found := range page.Items {
 			request := found.Request
-			if found.Now.Sub(request.ApprovedAt) < headStart {
+			if found.Now.Sub(request.ApprovedAt) < headStart && !g.waiters.startsAtOnce(request) {
 				continue
 			}
 			r := Request{Under: Under{Type: UnderGrant, Name: request.Use.Name}, Caller: request.For}
@@ -119,7 +119,17 @@ func (e *engine) runApprovedLoop() {
 	var running sync.WaitGroup
 	defer running.Wait()
 	start := g.newApprovedStarter(e.background, g.headStart(), &running)
-	g.approvedSlots.RunFillLoop(e.background, e.identity.Timings.RecoveryInterval, g.Kinds(), start, e.emitRoundError)
+	interval, kinds := e.identity.Timings.RecoveryInterval, g.Kinds()
+	g.approvedSlots.RunFillLoop(e.background, interval, kinds, start, func(err error) {
+		e.emitRoundError(err)
+		if err != nil || !g.CanStartAtOnce(kinds) {
+			wait.Sleep(e.background, interval)
+			return
+		}
+		ctx, cancel := context.WithTimeout(e.background, interval)
+		defer cancel()
+		g.awaitWork(ctx, kinds, nil)
+	})
 }
 
 // newApprovedStarter returns a Starter that runs approved actions with this gate's handlers.

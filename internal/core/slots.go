@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // slotsPerKind is the number of operations of one kind that a Slots lets run concurrently.
@@ -120,11 +118,11 @@ func (s *Slots) Take(kind string) (release func()) {
 	})
 }
 
-// RunFillLoop calls Fill in rounds until ctx is done. After a round finishes or fails, it calls done with Fill's
-// result, and sleeps for interval. A round that outlasts interval restarts immediately with all kinds, so that one
-// kind's backlog doesn't stop the polling for the others.
+// RunFillLoop calls Fill in rounds until ctx is done. After a round finishes or fails, it calls pause with Fill's
+// result, which must block until the next round is due. A round that outlasts interval restarts immediately with all
+// kinds, so that one kind's backlog doesn't stop the polling for the others.
 func (s *Slots) RunFillLoop(ctx context.Context, interval time.Duration, kinds []string, start Starter,
-	done func(error),
+	pause func(error),
 ) {
 	for ctx.Err() == nil {
 		round, cancel := context.WithTimeout(ctx, interval)
@@ -134,7 +132,6 @@ func (s *Slots) RunFillLoop(ctx context.Context, interval time.Duration, kinds [
 		if err != nil && err == round.Err() || ctx.Err() != nil {
 			continue
 		}
-		done(err)
-		wait.Sleep(ctx, interval)
+		pause(err)
 	}
 }

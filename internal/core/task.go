@@ -366,13 +366,18 @@ func (g *Gate) changeIfVisible(
 //
 // The tasks include no permit. If Operation.Standing is positive, an earlier call may have been sent. RecoverTasks can
 // return both tasks and an error.
-func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limit int) ([]Task, error) {
+func (g *Gate) RecoverTasks(ctx context.Context, kinds []string, by string, limit int) (tasks []Task, _ error) {
 	kinds, err := g.filterTaskKinds(kinds...)
 	if err != nil {
 		return nil, err
 	}
 	allowed := g.limits.Intersect(rules.Limits{Kinds: kinds})
 	limit = driver.PageSize(limit)
+	defer func() {
+		if len(tasks) == limit {
+			g.waiters.wakeHelper(kinds)
+		}
+	}()
 	tasks, approvedErr := g.admitApproved(ctx, kinds, limit)
 	if len(tasks) == limit {
 		return tasks, approvedErr

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -30,6 +32,11 @@ type waiterSet struct {
 	mu   sync.Mutex
 	byID map[driver.OperationID]map[*Waiter]struct{}
 	stop context.CancelFunc // stops the poll loop; nil while it isn't running
+
+	// For idle workers, which are in byID under the zero ID. See idle_workers.go.
+	startRules   map[string]StartRule        // by kind
+	missedKinds  map[string]bool             // see takeMissed
+	lastApproved map[driver.OperationID]bool // the result of the last pollApproved
 }
 
 // A Waiter schedules one caller's reads of an approval request or operation. The caller alternates between reading the
@@ -37,6 +44,7 @@ type waiterSet struct {
 type Waiter struct {
 	gate         *Gate
 	id           driver.OperationID
+	work         *rules.Limits // what an idle worker can run; nil for any other waiter
 	woken        chan struct{}
 	backoff      wait.Backoff // only if the store isn't a driver.Watcher
 	refreshTimer *time.Timer  // see RefreshBefore
@@ -50,10 +58,14 @@ type Waiter struct {
 }
 
 // NewWaiter returns a waiter for the approval request or operation with this ID. The first waiter starts the poll loop.
-func (g *Gate) NewWaiter(id driver.OperationID) *Waiter {
+func (g *Gate) NewWaiter(id driver.OperationID) *Waiter { return g.newWaiter(id, nil) }
+
+func (g *Gate) newWaiter(id driver.OperationID, work *rules.Limits) *Waiter {
 	w := &Waiter{
 		gate:    g,
 		id:      id,
+		work:    work,
+		asleep:  work != nil, // so that an approval just before Sleep wakes it
 		woken:   make(chan struct{}, 1),
 		backoff: wait.Backoff{First: firstPollInterval, Longest: maxPollInterval},
 	}
@@ -67,7 +79,7 @@ func (g *Gate) NewWaiter(id driver.OperationID) *Waiter {
 		all.byID[id] = map[*Waiter]struct{}{}
 	}
 	all.byID[id][w] = struct{}{}
-	if all.stop == nil && g.watcher != nil {
+	if all.stop == nil && (g.watcher != nil || work != nil) {
 		ctx, stop := context.WithCancel(g.background)
 		all.stop = stop
 		g.startWork(func() { g.runPollLoop(ctx) }) // if the gate is closed, Sleep returns immediately anyway
@@ -113,7 +125,7 @@ func (w *Waiter) Sleep(ctx context.Context, stop <-chan struct{}, seen driver.Pr
 	all.mu.Unlock()
 
 	var fallbackTimer <-chan time.Time
-	if w.gate.watcher == nil {
+	if w.gate.watcher == nil && w.work == nil {
 		fallbackTimer = time.After(w.backoff.Next())
 	}
 	select {
@@ -157,13 +169,23 @@ func (w *Waiter) TakeWrittenState() *driver.Known { return w.written.Swap(nil) }
 func (e *engine) runPollLoop(ctx context.Context) {
 	backoff := wait.Backoff{First: firstPollInterval, Longest: normalPollInterval}
 	var refreshed wait.Stopwatch
+	sinceRecovery := wait.Start()
 	for delay := backoff.Next(); wait.Sleep(ctx, delay); {
+		if sinceRecovery.Elapsed() >= workerRecoveryInterval {
+			sinceRecovery = wait.Start()
+			e.waiters.wakeForRecovery()
+		}
 		if refreshed.Elapsed() >= maxPollInterval { // wake due refreshes together, so the store can batch the reads
 			refreshed = wait.Start()
 			e.waiters.wakeIf(func(w *Waiter) bool { return w.refreshDue.Swap(false) })
 		}
 		took := wait.Start()
-		err := e.pollProgress(ctx)
+		kinds, hasWorker := e.waiters.listAwaitedKinds()
+		err := cmp.Or(e.pollProgress(ctx), e.pollApproved(ctx, kinds))
+		interval := backoff.Next()
+		if hasWorker {
+			interval = workerPollInterval
+		}
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -171,13 +193,16 @@ func (e *engine) runPollLoop(ctx context.Context) {
 			e.waiters.wakeIf(func(*Waiter) bool { return true })
 			delay = maxPollInterval
 		default: // scale the delay with the poll's latency, to limit the load on a slow store
-			delay = max(backoff.Next(), min(4*took.Elapsed(), maxPollInterval))
+			delay = max(interval, min(4*took.Elapsed(), maxPollInterval))
 		}
 	}
 }
 
 // pollProgress reads the progress for all sleeping waiters, and wakes those for which it has changed.
 func (e *engine) pollProgress(ctx context.Context) error {
+	if e.watcher == nil {
+		return nil
+	}
 	for ids := range slices.Chunk(e.waiters.listSleepingIDs(), maxIDsPerPoll) {
 		readCtx, cancel := context.WithTimeout(ctx, e.identity.Timings.StoreCallTimeout)
 		found, err := e.watcher.Progress(readCtx, ids)
@@ -197,7 +222,7 @@ func (all *waiterSet) listSleepingIDs() []driver.OperationID {
 	ids := make([]driver.OperationID, 0, len(all.byID))
 	for id, waiters := range all.byID {
 		for w := range waiters {
-			if w.asleep {
+			if w.asleep && w.work == nil {
 				ids = append(ids, id)
 				break
 			}

@@ -76,6 +76,9 @@ func New(gate *core.Gate, list []Rule) (*Desk, error) {
 				"use a store that is a driver.Counter",
 			d.store)
 	}
+	for _, kind := range d.rules.kinds() {
+		gate.SetStartRule(kind, d.rules.startRuleFor(kind))
+	}
 	return d, nil
 }
 
@@ -180,7 +183,8 @@ func (d *Desk) applyStep(
 }
 
 // applyStepAndEmit is like applyStep, but if the step adds a log entry, it also emits the entry's event to the gate's
-// logger and OnEvent hook. If the request is no longer pending, it wakes this process's waiting callers.
+// logger and OnEvent hook. If the request is no longer pending, it wakes this process's waiting callers, and after
+// an approval, a worker.
 func (d *Desk) applyStepAndEmit(
 	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
 ) (driver.Known, error) {
@@ -203,6 +207,9 @@ func (d *Desk) applyStepAndEmit(
 	}
 	if !known.Progress().Waiting {
 		d.gate.WakeWaiters(id, &known)
+	}
+	if stage, _ := known.Stage(); stage == driver.StageApproved {
+		d.gate.WakeWorker(known.Request)
 	}
 	event := core.Event{Operation: id, Kind: known.Request.Intent.Kind, Type: map[string]string{
 		rules.EntryAsked:     core.EventAsked,

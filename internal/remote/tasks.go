@@ -98,31 +98,30 @@ func (c *Client) ResumeTask(ctx context.Context, operationID string, from api.Fr
 // RecoverTasks takes over stalled operations. An empty result means that it took over none: if an earlier attempt may
 // have taken some over, the error is ErrNotConfirmed [C2].
 func (c *Client) RecoverTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
-	tasks, uncertain, err := c.recoverTasks(ctx, body, false)
-	if err == nil && uncertain && len(tasks) == 0 {
+	list, uncertain, err := c.recoverTasks(ctx, body, false)
+	if err == nil && uncertain && len(list.Tasks) == 0 {
 		const text = "a response was lost, and may have had tasks; they become available again when their leases expire"
 		return nil, driver.Errorf(driver.ErrNotConfirmed, text)
 	}
-	return tasks, err
+	return list.Tasks, err
 }
 
 // PollTasks is like RecoverTasks, for a worker that polls and draws no conclusion from an empty result. A later poll
 // gets the tasks of a lost response.
 func (c *Client) PollTasks(ctx context.Context, body api.Recovery) ([]api.Task, error) {
-	tasks, _, err := c.recoverTasks(ctx, body, false)
-	return tasks, err
+	list, _, err := c.recoverTasks(ctx, body, false)
+	return list.Tasks, err
 }
 
 // PollTasksOnce is PollTasks without retries, for a loop that decides before each request whether to send it.
-func (c *Client) PollTasksOnce(ctx context.Context, body api.Recovery) ([]api.Task, error) {
-	tasks, _, err := c.recoverTasks(ctx, body, true)
-	return tasks, err
+func (c *Client) PollTasksOnce(ctx context.Context, body api.Recovery) (api.TaskList, error) {
+	list, _, err := c.recoverTasks(ctx, body, true)
+	return list, err
 }
 
 func (c *Client) recoverTasks(
 	ctx context.Context, body api.Recovery, noRetry bool,
-) (_ []api.Task, uncertain bool, _ error) {
-	var list api.TaskList
+) (list api.TaskList, uncertain bool, _ error) {
 	req := post("/v1/tasks/recover", body, withFields("tasks"))
 	req.result = &list
 	req.noRetry = noRetry
@@ -130,7 +129,17 @@ func (c *Client) recoverTasks(
 	for i := range list.Tasks {
 		list.Tasks[i].Elapsed = r.elapsed
 	}
-	return list.Tasks, r.uncertain, err
+	return list, r.uncertain, err
+}
+
+// WaitForTasks sends one long poll, which ends when a worker should poll for tasks of these kinds. Use it only after a
+// response with CanWait, because older servers lack the route.
+func (c *Client) WaitForTasks(ctx context.Context, kinds []string) (api.Readiness, error) {
+	query := url.Values{"kind": kinds, "wait": {api.FormatDuration(maxPollDuration)}}
+	req := get("/v1/tasks/ready?"+query.Encode(), withFields("ready"))
+	req.timeout = maxPollDuration + attemptTimeout
+	req.noRetry = true
+	return fetch[api.Readiness](ctx, c, req)
 }
 
 // KindSettings returns the settings that apply to a kind's tasks. Servers older than 0.4 don't support it.

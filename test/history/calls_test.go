@@ -46,6 +46,7 @@ func apiCalls() []string {
 		`alice POST /v1/tasks/{started_id}/status {"token": "{started_token}"}`,
 		`alice POST /v1/tasks/{tool_id}/resume {}`,
 		`alice POST /v1/tasks/{started_id}/report {"token": "{started_token}", ` + sent + `}`,
+		`worker GET /v1/tasks/ready?kind=mail.send`,
 		`worker POST /v1/tasks/waiting {"kinds": ["mail.send"]}`,
 		`bob POST /v1/operations/{started_id}/observations {` + mail + `, ` + sent + `}`,
 		`bob POST /v1/operations/{unknown_id}/resolution {` + sent + `, "reason": "it arrived"}`,

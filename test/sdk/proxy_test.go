@@ -54,7 +54,7 @@ func newProxy(w *fixture) *proxy {
 
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{step: path.Base(r.URL.Path), proxy: p, request: r}
-	if r.Method == http.MethodGet {
+	if r.Method == http.MethodGet && r.URL.Path != "/v1/tasks/ready" {
 		x.step = "read"
 	}
 	if path.Dir(r.URL.Path) == "/v1/kinds" { // a fault that is meant for a poll must not hit this request

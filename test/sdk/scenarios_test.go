@@ -385,9 +385,32 @@ func lookups() []scenario {
 }
 
 func workers() []scenario {
+	const startAtOnce = "role: lead, start_at_once: true"
 	return []scenario{
 		{name: "a worker starts what its asker left", play: func(w *fixture) {
 			w.wantSuccess(w.openApproved(setup{startWorker: true}))
+		}},
+		{name: "an approval wakes a worker", kind: kindConfig{rule: startAtOnce}, play: func(w *fixture) { // [Q18]
+			a := w.open(setup{startWorker: true})
+			w.waitUntil("the worker waits", func() bool { return w.proxy.count("ready") > 0 })
+			waiting := a.begin(command{Do: "ask", Wait: 100})
+			w.waitUntil("the caller waits", func() bool { return w.proxy.count("read")+w.proxy.count("approvals") > 1 })
+			w.check(w.answer("bob", "17", true))
+			w.want(waiting.result(), "done")
+			w.wantSuccess(a)
+		}},
+		{name: "a worker polls if it can't wait", kind: kindConfig{rule: startAtOnce}, play: func(w *fixture) {
+			w.proxy.set(func(x *exchange) *response {
+				if x.step == "ready" { // as from an older instance behind the same address
+					return problem(http.StatusNotFound, "404 page not found")
+				}
+				return x.forward()
+			})
+			a := w.open(setup{startWorker: true})
+			w.waitUntil("the worker tries to wait", func() bool { return w.proxy.count("ready") > 0 })
+			w.want(a.do(command{Do: "ask"}), "waiting")
+			w.check(w.answer("bob", "17", true))
+			w.wantSuccess(a)
 		}},
 		{name: "one pass finishes more actions than it has slots", play: func(w *fixture) {
 			a := w.open(setup{})

@@ -250,4 +250,26 @@ func (w *simulation) decide(ctx context.Context, o *order, user pawl.Caller) {
 	if err == nil && action != "an approval" {
 		w.withLock(func() { w.recordRejection(o, action) })
 	}
+	if action == "an approval" && w.scenario.startAtOnce && o.usesHandlers() && w.rng.chance(30) {
+		w.raceWithTheStart(ctx, o)
+	}
+}
+
+// raceWithTheStart revokes or withdraws o just after an approval, while a worker may be starting it [Q4, Q18].
+func (w *simulation) raceWithTheStart(ctx context.Context, o *order) {
+	time.Sleep(w.rng.upTo(4 * maxLatency))
+	if w.rng.chance(50) {
+		w.revoke(ctx, o)
+		return
+	}
+	_, b := w.chooseBackend(o)
+	request := w.recordsOf(o).Request
+	if request == nil { // a restore has removed it
+		return
+	}
+	_, err := b.Withdraw(ctx, pawl.Caller(request.For), request.Use.Name, "")
+	w.logf(o.name, "a withdrawal after the approval returns %s", describeError(err))
+	if err == nil {
+		w.withLock(func() { w.recordRejection(o, "a withdrawal") })
+	}
 }

@@ -106,11 +106,17 @@ func (w *simulation) anyWorker() *process { return w.workers[w.rng.below(len(w.w
 func quietLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func (n *node) approvalRules() []approvals.Rule {
-	return []approvals.Rule{
+	rules := []approvals.Rule{
 		{Kind: guardedKind, UpTo: smallAmount, Free: true, PerDay: dailyQuota, StartWithin: 2 * time.Minute},
 		{Kind: guardedKind, People: n.approvers, Role: approverRole, AnswerWithin: 20 * time.Second},
 		{Kind: "mcp.call", People: defaultApprovers, Role: approverRole, AnswerWithin: 15 * time.Minute},
 	}
+	scenario := n.sim.scenario
+	startAtOnce := scenario.startAtOnce && (!scenario.ruleChanges || n.sim.rng.chance(50))
+	for i := range rules {
+		rules[i].StartAtOnce = startAtOnce
+	}
+	return rules
 }
 
 func (p *process) openGate(passive bool, handlers ...pawl.Handler) *pawl.Gate {

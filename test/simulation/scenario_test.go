@@ -28,6 +28,7 @@ type scenario struct {
 	undeclaredKeys bool // only the workers, and not the servers, are configured for a provider that deduplicates
 	operator       bool // an operator resolves operations while the faults last
 	ruleChanges    bool // each node starts with a random rule, and nodes restart, as when the configuration changes
+	startAtOnce    bool // rules start approved actions at once; with ruleChanges, only on some nodes
 
 	// Pawl must make progress despite these faults.
 	lossPercent int  // how many messages are lost, rejected, or duplicated
@@ -50,6 +51,7 @@ func chooseScenario(r *random) scenario {
 		undeclaredKeys: r.chance(10),
 		operator:       r.chance(30),
 		ruleChanges:    r.chance(30),
+		startAtOnce:    r.chance(40),
 		lossPercent:    pick(r, 3, 10, 20),
 		errorPages:     r.chance(50),
 	}

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
+from urllib.parse import quote
 
 from ._caller import Caller
 from ._clock import Backoff, Stopwatch
@@ -15,11 +16,12 @@ from ._handler import Handler
 from ._owner import Owner
 from ._session import format_redacted, log
 from ._settings import warn_of_mismatches
-from ._shapes import with_list
+from ._shapes import is_readiness, with_list
 from ._task import Task, look_up, observe
 
 MAX_CONCURRENT_TASKS = 16  # per kind of action
 POLL_INTERVAL = 2  # seconds
+LONG_POLL = 25  # seconds
 LOOKUP_INTERVAL = 300  # seconds between lookups of operations that require manual reconciliation
 
 
@@ -32,6 +34,7 @@ class Recovery:
         self._handler = handler
         self._changed = threading.Condition()
         self._running: set[Task] = set()
+        self._can_wait = False  # whether the last response allowed a long poll
 
     def run_until_closed(self) -> None:
         """Polls for tasks and runs them until the client closes."""
@@ -58,8 +61,22 @@ class Recovery:
                 delay = backoff.next()
             if not failing and self._claim_lookup_round():
                 self._session.spawn(self._look_up_escalated)
-            if not self._session.sleep(delay):
+            if not self._await_ready() and not self._session.sleep(delay):
                 return
+
+    def _await_ready(self) -> bool:
+        """Long-polls until the server may have tasks, and returns True. It returns False if the worker must sleep."""
+        path = f"/v1/tasks/ready?kind={quote(self._handler.kind, safe='')}&wait={LONG_POLL}s"
+        while self._can_wait and not self._session.closing.is_set():
+            stopwatch = Stopwatch()
+            try:
+                if self._session.server.poll(path, is_readiness, {}, LONG_POLL, self._session.closing)["ready"]:
+                    return True
+            except Problem:
+                break  # the next request for tasks reports a lasting error
+            if stopwatch.elapsed() < POLL_INTERVAL:  # a busy or stopping server responds at once
+                break
+        return False
 
     def run_once(self) -> int:
         """Runs one pass, waits for its tasks, and returns the number of tasks."""
@@ -80,10 +97,12 @@ class Recovery:
         count = 0
         while True:
             limit = self._await_slots(1)
+            self._can_wait = False
             if self._session.closing.is_set() or self._session.is_recovery_held():
                 return count
             request = {"kinds": [self._handler.kind], "limit": limit, "caller": {"principal": "recovery"}}
             response = self._session.server.send("/v1/tasks/recover", with_list("tasks"), request, no_retry=no_retry)
+            self._can_wait = response.body.get("can_wait") is True
             for body in response.body["tasks"]:
                 task = Task(body["operation"], body["task"], response.stopwatch)
                 with self._changed:

@@ -36,6 +36,10 @@ def is_kind_settings(body: JSON) -> bool:
     return isinstance(body.get("finish_within_ms"), int) and "idempotent" in body
 
 
+def is_readiness(body: JSON) -> bool:
+    return isinstance(body.get("ready"), bool)
+
+
 def grant_or_review(id: str) -> Shape:
     """Matches the response to an approval request: the grant if it is approved, or else the pending request."""
     return lambda body: body.get("grant") == id or is_review(body)

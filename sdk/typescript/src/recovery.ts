@@ -10,13 +10,15 @@ import { Owner } from "./owner.js";
 import type { Operation } from "./result.js";
 import { type Session, waitWithTimeout } from "./session.js";
 import { warnOfMismatches } from "./settings.js";
-import { withList } from "./shapes.js";
+import { isReadiness, withList } from "./shapes.js";
 import { lookUp, observe, Task, type TaskBody } from "./task.js";
 
 const maxConcurrentTasks = 16; // per kind of action
 const pollIntervalMs = 2000;
+const longPollMs = 25_000;
 const lookupIntervalMs = 300_000; // between lookups of operations that require manual reconciliation
 
+type TaskList = { tasks: TaskBody[]; can_wait?: boolean };
 type EscalatedOperation = Omit<TaskBody["task"], "finish_within_ms"> & { operation: Operation; several_calls: boolean };
 
 /** The worker for one kind of action. Kinds don't share slots, so a hung provider can't delay other kinds. */
@@ -24,6 +26,7 @@ export class Recovery {
   readonly #session: Session;
   readonly #kind: Kind;
   readonly #running = new Set<Promise<void>>();
+  #canWait = false; // whether the last response allowed a long poll
 
   constructor(session: Session, kind: Kind) {
     this.#session = session;
@@ -54,7 +57,23 @@ export class Recovery {
         if (!problem.isTemporary) delay = backoff.next();
       }
       if (!failing && this.#claimLookupRound()) this.#session.track(this.#lookUpEscalated());
-    } while (await this.#session.sleep(delay));
+    } while ((await this.#awaitReady()) || (await this.#session.sleep(delay)));
+  }
+
+  /** Long-polls until the server may have tasks, and returns true. It returns false if the worker must sleep instead. */
+  async #awaitReady(): Promise<boolean> {
+    const path = `/v1/tasks/ready?kind=${encodeURIComponent(this.#kind.name)}&wait=${longPollMs}ms`;
+    const options = { shape: isReadiness, noRetry: true, waitMs: longPollMs };
+    while (this.#canWait && !this.#session.closing) {
+      try {
+        const { body, stopwatch } = await this.#session.server.send<{ ready: boolean }>(path, undefined, options);
+        if (body.ready) return true;
+        if (stopwatch.elapsed() < pollIntervalMs) break; // a busy or stopping server responds at once
+      } catch {
+        break; // the next request for tasks reports a lasting error
+      }
+    }
+    return false;
   }
 
   /** Runs one pass, waits for its tasks, and returns the number of tasks. */
@@ -78,12 +97,14 @@ export class Recovery {
     let count = 0;
     for (;;) {
       while (this.#running.size >= maxConcurrentTasks) await Promise.race(this.#running);
+      this.#canWait = false;
       if (this.#session.closing || this.#session.isRecoveryHeld()) return count;
       const limit = maxConcurrentTasks - this.#running.size;
       const request = { kinds: [this.#kind.name], limit, caller: { principal: "recovery" } };
       const { server } = this.#session;
       const sendOptions = { ...options, shape: withList("tasks") };
-      const { body, stopwatch } = await server.send<{ tasks: TaskBody[] }>("/v1/tasks/recover", request, sendOptions);
+      const { body, stopwatch } = await server.send<TaskList>("/v1/tasks/recover", request, sendOptions);
+      this.#canWait = body.can_wait === true;
       for (const task of body.tasks) this.#runTask(new Task(task, stopwatch));
       count += body.tasks.length;
       if (body.tasks.length < limit) return count;

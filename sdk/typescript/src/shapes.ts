@@ -26,6 +26,8 @@ export const isTask: Shape = (body) => isOperation(body.operation) && isRecord(b
 
 export const isKindSettings: Shape = (body) => typeof body.finish_within_ms === "number" && "idempotent" in body;
 
+export const isReadiness: Shape = (body) => typeof body.ready === "boolean";
+
 /** Matches the response to an approval request: the grant if it is approved, or else the pending request. */
 export function grantOrReview(id: string): Shape {
   return (body) => body.grant === id || isReview(body);

@@ -25,6 +25,7 @@ type Rule struct {
 	MaxWaiting   uint          `yaml:"max_waiting,omitempty" help:"The maximum number of pending requests per requester under this rule. The default is 100."`
 	PerDay       uint          `yaml:"per_day,omitempty" help:"The kind's auto-approval quota for any 24 hours, at most 10000. Further requests use the next rule that requires approvers. By default, there is no quota."`
 	OnlyAsker    bool          `yaml:"only_asker,omitempty" help:"Allow only the requester to confirm the action. The default is false."`
+	StartAtOnce  bool          `yaml:"start_at_once,omitempty" help:"Let a worker or a provider file start the action as soon as it is approved. By default, its requester has a head start of about 2 seconds."`
 }
 
 // Policy returns the settings that every gate for this configuration must enforce. The error is ErrMisconfigured.
@@ -49,7 +50,7 @@ func (c Config) Rules() (rules []desk.Rule) {
 			Kind: r.Kind, UpTo: r.UpTo, Amount: r.Amount, Currency: r.Currency,
 			Free: r.Free, People: int(r.People), Role: r.Role,
 			SelfApproval: r.SelfApproval, AnswerWithin: r.AnswerWithin, StartWithin: r.StartWithin,
-			MaxWaiting: int(r.MaxWaiting), PerDay: int(r.PerDay), OnlyAsker: r.OnlyAsker,
+			MaxWaiting: int(r.MaxWaiting), PerDay: int(r.PerDay), OnlyAsker: r.OnlyAsker, StartAtOnce: r.StartAtOnce,
 		})
 	}
 	return rules
