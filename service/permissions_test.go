@@ -56,6 +56,7 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 		s.want(aliceStatus, aliceToken, call, "")
 	}
 	s.want(403, aliceToken, "POST /v1/tasks/recover", `{"kinds":["credit.create"],"limit":9}`) // other callers' tasks
+	s.want(400, rootToken, "GET /v1/tasks/ready", "")
 	if r := s.want(405, rootToken, "DELETE /v1/grants", ""); r.header.Get("Allow") != "POST" {
 		t.Errorf("Allow: %v", r.header)
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -170,6 +171,24 @@ func TestWaitingRequesterGetsTheOutcomeOfAnActionThatStartsAtOnce(t *testing.T) 
 			t.Errorf("the requester got %+v, %v", op, err)
 		}
 		w.wantPerformed("afterward", time.Minute, 1)
+	})
+}
+
+func TestWorkerWithShortPollsIsWokenForRecovery(t *testing.T) { // [Q18]
+	withTeam(t, func(w *team) {
+		i := w.startInstance(true)
+		ready := 0
+		for range 10 {
+			r := httptest.NewRequestWithContext(w.Context(), "GET", "/v1/tasks/ready?kind=credit.create&wait=1s", nil)
+			r.Header.Set("Authorization", "Bearer "+rootToken)
+			response := httptest.NewRecorder()
+			i.api.ServeHTTP(response, r)
+			ready += strings.Count(response.Body.String(), `"ready":true`)
+			w.advance(0)
+		}
+		if ready < 3 || ready > 5 {
+			t.Errorf("%d of 10 polls were told to look for stalled operations", ready)
+		}
 	})
 }
 

@@ -47,7 +47,7 @@ func (s *Session) WaitForTasks(ctx context.Context, kinds []string, p WaitOption
 		return api.Readiness{}, err
 	}
 	if len(kinds) == 0 || len(kinds) > maxAwaitedKinds {
-		return api.Readiness{}, errInvalid("name 1 to %d kinds that you perform in kind", maxAwaitedKinds)
+		return api.Readiness{}, errInvalid("set the parameter kind 1 to %d times", maxAwaitedKinds)
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Limit)
 	defer cancel()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // This file wakes idle workers for the approved actions that start at once, without the requester's head start [Q18].
@@ -120,18 +121,24 @@ func (all *waiterSet) wakeHelper(kinds []string) {
 	all.wakeOneWorker(func(l *rules.Limits) bool { return !l.Intersect(rules.Limits{Kinds: kinds}).AllowsNothing() })
 }
 
-// wakeForRecovery wakes one sleeping worker for each distinct set of limits.
+// wakeForRecovery wakes one sleeping worker for each distinct set of limits, once per workerRecoveryInterval.
 func (all *waiterSet) wakeForRecovery() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.sinceRecovery.Elapsed() < workerRecoveryInterval {
+		return
+	}
 	woken := map[string]bool{}
-	all.wakeIf(func(w *Waiter) bool {
-		if w.work == nil {
-			return false
+	for w := range all.byID[driver.OperationID{}] {
+		if !w.asleep || w.work == nil {
+			continue
 		}
-		key := fmt.Sprintf("%#v", *w.work)
-		isFirst := !woken[key]
-		woken[key] = true
-		return isFirst
-	})
+		if key := fmt.Sprintf("%#v", *w.work); !woken[key] {
+			woken[key] = true
+			w.wake()
+			all.sinceRecovery = wait.Start()
+		}
+	}
 }
 
 // listAwaitedKinds returns the kinds that can start at once and have an idle worker, and whether any worker is idle.

@@ -34,9 +34,10 @@ type waiterSet struct {
 	stop context.CancelFunc // stops the poll loop; nil while it isn't running
 
 	// For idle workers, which are in byID under the zero ID. See idle_workers.go.
-	startRules   map[string]StartRule        // by kind
-	missedKinds  map[string]bool             // see takeMissed
-	lastApproved map[driver.OperationID]bool // the result of the last pollApproved
+	startRules    map[string]StartRule        // by kind
+	missedKinds   map[string]bool             // see takeMissed
+	lastApproved  map[driver.OperationID]bool // the result of the last pollApproved
+	sinceRecovery wait.Stopwatch              // it outlives the poll loop, which stops between a lone worker's short polls
 }
 
 // A Waiter schedules one caller's reads of an approval request or operation. The caller alternates between reading the
@@ -169,12 +170,8 @@ func (w *Waiter) TakeWrittenState() *driver.Known { return w.written.Swap(nil) }
 func (e *engine) runPollLoop(ctx context.Context) {
 	backoff := wait.Backoff{First: firstPollInterval, Longest: normalPollInterval}
 	var refreshed wait.Stopwatch
-	sinceRecovery := wait.Start()
 	for delay := backoff.Next(); wait.Sleep(ctx, delay); {
-		if sinceRecovery.Elapsed() >= workerRecoveryInterval {
-			sinceRecovery = wait.Start()
-			e.waiters.wakeForRecovery()
-		}
+		e.waiters.wakeForRecovery()
 		if refreshed.Elapsed() >= maxPollInterval { // wake due refreshes together, so the store can batch the reads
 			refreshed = wait.Start()
 			e.waiters.wakeIf(func(w *Waiter) bool { return w.refreshDue.Swap(false) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -135,9 +136,10 @@ func (c *Client) recoverTasks(
 // WaitForTasks sends one long poll, which ends when a worker should poll for tasks of these kinds. Use it only after a
 // response with CanWait, because older servers lack the route.
 func (c *Client) WaitForTasks(ctx context.Context, kinds []string) (api.Readiness, error) {
-	query := url.Values{"kind": kinds, "wait": {api.FormatDuration(maxPollDuration)}}
+	const limit = 10 * time.Second // short, because a server that hangs stalls the worker until the poll times out
+	query := url.Values{"kind": kinds, "wait": {api.FormatDuration(limit)}}
 	req := get("/v1/tasks/ready?"+query.Encode(), withFields("ready"))
-	req.timeout = maxPollDuration + attemptTimeout
+	req.timeout = limit + attemptTimeout
 	req.noRetry = true
 	return fetch[api.Readiness](ctx, c, req)
 }

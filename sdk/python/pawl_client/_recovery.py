@@ -21,7 +21,7 @@ from ._task import Task, look_up, observe
 
 MAX_CONCURRENT_TASKS = 16  # per kind of action
 POLL_INTERVAL = 2  # seconds
-LONG_POLL = 25  # seconds
+LONG_POLL = 10  # seconds; short, because a server that hangs stalls the worker until the poll times out
 LOOKUP_INTERVAL = 300  # seconds between lookups of operations that require manual reconciliation
 
 

@@ -15,7 +15,7 @@ import { lookUp, observe, Task, type TaskBody } from "./task.js";
 
 const maxConcurrentTasks = 16; // per kind of action
 const pollIntervalMs = 2000;
-const longPollMs = 25_000;
+const longPollMs = 10_000; // short, because a server that hangs stalls the worker until the poll times out
 const lookupIntervalMs = 300_000; // between lookups of operations that require manual reconciliation
 
 type TaskList = { tasks: TaskBody[]; can_wait?: boolean };

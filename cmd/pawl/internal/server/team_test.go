@@ -170,7 +170,7 @@ func TestEntryWithoutAddressGetsAWarning(t *testing.T) {
 
 func TestSurveyAssumesThatSignInsHaveAddresses(t *testing.T) {
 	m := newTeam(t)
-	m.serve(m.config("role: lead}", "people: 5}", ", roles: [lead]", ""), func(p *process) {
+	m.serve(m.config("role: lead,", "people: 5,", ", roles: [lead]", ""), func(p *process) {
 		if !p.latestSurvey.Load().Rules[0].CanBeMet || p.warnings != nil {
 			t.Errorf("the members of a group can't meet the rule, or the server warns: %q", p.warnings)
 		}
@@ -193,7 +193,7 @@ func TestRestartWarnsOfRemovedApprover(t *testing.T) {
 		m := newTeam(t)
 		// Bob's entry comes last, so that a top-level key can follow it.
 		edit := func(entry string) config.Config {
-			return m.config("role: lead}", "role: lead, people: 2}", bob+"\n", "",
+			return m.config("role: lead,", "role: lead, people: 2,", bob+"\n", "",
 				"\nidentity_providers:", entry+"\nidentity_providers:")
 		}
 		must.Succeed(t, withMemoryStore(func(store driver.Store) error {
