@@ -12,6 +12,10 @@ const (
 	EventSettled            = "settled"             // it has a final outcome, or its grant was revoked
 )
 
+// EventFailed selects only those EventSettled notifications whose operation ran under a grant, and failed. A sender
+// derives it, so a [Notifier] never receives it.
+const EventFailed = "failed"
+
 // Notification events for approval requests. A [Request] tracks its own notifications, so a [Notifier] never receives
 // these events.
 const (

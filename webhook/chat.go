@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
-	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const (
@@ -20,92 +20,142 @@ const (
 	maxCollected     = 1000
 	maxCollectTime   = 3 * time.Second // so that the post isn't stale when it is sent
 
-	maxChatBackoff = 5 * time.Minute // an approval request can't wait an hour after the chat recovers
+	maxCountedPages = 10 // for a channel's backlog
 )
 
-// A chatSender is the state of one Sender.Run that posts to Slack or Mattermost.
+// A chatSender is the state of one Sender.Run that posts to a chat.
 //
-// Senders on the same store share the chat's rate limit by taking turns. A turn is a lease in the store (rateState).
-// Its holder combines the due notifications into one post, and then records the post, which ends the turn and sets the
-// earliest time of the next one.
+// Senders on the same store share each channel's rate limit by taking turns. A turn is a lease in the store
+// (rateState). Its holder combines the channel's due notifications into one post, and then records the post, which ends
+// the turn and sets the earliest time of the next one.
+//
+// The queue can't be read by kind, so a sender claims the notifications of all channels together, and holds those of a
+// channel that must wait. With several channels, one sender at a time is therefore the dispatcher, and takes all turns.
 type chatSender struct {
 	*Sender
-	name    string // random ID that identifies this run as the holder of a turn
-	limiter rateLimiter
-
-	unrecorded *deliveryResult // result of the last post, until it is saved in the rateState
+	name       string         // random ID that identifies this run as the holder of a turn
+	all        []*chatChannel // the default channel first
+	byKind     map[string]*chatChannel
+	dispatcher rateLimiter // only its turn is used
+	posts      sync.WaitGroup
 }
 
 func (s *Sender) newChatSender() *chatSender {
-	return &chatSender{Sender: s, name: rand.Text(), limiter: newRateLimiter(s.store, s.url)}
+	c := &chatSender{
+		Sender:     s,
+		name:       rand.Text(),
+		byKind:     map[string]*chatChannel{},
+		dispatcher: newRateLimiter(s.store, "dispatcher "+s.url),
+	}
+	channelAt := func(e endpoint) *chatChannel {
+		if i := slices.IndexFunc(c.all, func(ch *chatChannel) bool { return ch.url == e.url }); i >= 0 {
+			return c.all[i]
+		}
+		ch := &chatChannel{endpoint: e, sender: c, limiter: newRateLimiter(s.store, e.url)}
+		c.all = append(c.all, ch)
+		return ch
+	}
+	channelAt(s.endpoint)
+	for _, kind := range slices.Sorted(maps.Keys(s.channels)) {
+		c.byKind[kind] = channelAt(s.channels[kind])
+	}
+	return c
 }
 
-// sendBatch posts the due notifications as one message, if this sender can claim the turn. The first post to a chat
-// also reports the backlog. The returned count is always zero, so that Run sleeps before the next call.
+func (c *chatSender) channelOf(kind string) *chatChannel { return cmp.Or(c.byKind[kind], c.all[0]) }
+
+// sendBatch starts a post of the due notifications to each channel whose turn this sender can claim. The returned count
+// is always zero, so that Run sleeps before the next call.
 func (c *chatSender) sendBatch(ctx context.Context) (int, error) {
-	if err := c.recordLastPost(ctx); err != nil {
-		return 0, err
-	}
-	// Start the timeout before the claim, so that a slow store can't make this sender post after its turn [Q14].
-	turnCtx, cancel := context.WithTimeout(ctx, turnDuration-minPostInterval)
+	// Set the deadline before the claims, so that a slow store can't make this sender post after its turn [Q14].
+	deadline := time.Now().Add(turnDuration - minPostInterval)
+	turnCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	state, claimed, err := c.limiter.updateState(turnCtx, func(state *rateState, now time.Time) bool {
-		return state.claimTurn(c.name, now)
-	})
-	if err != nil || !claimed {
-		return 0, err
-	}
-	var pending backlog
-	if !state.Greeted {
-		if pending, err = c.countBacklog(turnCtx); err != nil {
-			return 0, err
+	ready, err := c.claimTurns(turnCtx)
+	if len(ready) > 0 {
+		messages, collectErr := c.collectMessages(turnCtx)
+		err = errors.Join(err, collectErr)
+		for _, m := range messages {
+			ch := c.channelOf(m.data.Kind)
+			ch.held = append(ch.held, m)
 		}
 	}
-	messages, collectErr := c.collectMessages(turnCtx, state.Since)
-	text := c.links.chatText(messages, pending)
-	if text != "" {
-		return 0, errors.Join(collectErr, c.postText(turnCtx, text, messages))
-	}
-	if !state.Greeted {
-		_, _, err = c.limiter.updateState(turnCtx, func(state *rateState, _ time.Time) bool {
-			state.Greeted = true
-			return true
+	for _, ch := range ready {
+		messages := ch.takeHeld()
+		ch.isPosting.Store(true)
+		c.posts.Go(func() { // so that a channel that hangs doesn't delay the others
+			defer ch.isPosting.Store(false)
+			postCtx, cancel := context.WithDeadline(ctx, deadline)
+			defer cancel()
+			c.logError(ctx, ch.postMessages(postCtx, messages))
 		})
 	}
-	return 0, errors.Join(collectErr, err)
+	for _, ch := range c.all {
+		err = errors.Join(err, ch.releaseLateMessages(ctx))
+	}
+	return 0, err
 }
 
-// A backlog counts the pending approval requests, and the operations that an operator must resolve. It includes those
-// whose notifications went to another receiver.
-type backlog struct{ requests, operations int }
-
-func (c *chatSender) countBacklog(ctx context.Context) (pending backlog, err error) {
-	if approver, ok := c.store.(driver.Approver); ok && c.isEventEnabled(driver.EventRequestWaiting) {
-		if pending.requests, _, err = approver.CountWaiting(ctx); err != nil {
-			return pending, err
+// claimTurns returns the channels to which this sender may post now. It returns none while another sender holds a turn,
+// because that sender also claims the notifications of every kind.
+func (c *chatSender) claimTurns(ctx context.Context) (ready []*chatChannel, _ error) {
+	claim := func(state *rateState, now time.Time) bool { return state.claimTurn(c.name, now) }
+	if len(c.all) > 1 {
+		if _, isDispatcher, err := c.dispatcher.updateState(ctx, claim); err != nil || !isDispatcher {
+			return nil, err
 		}
 	}
-	if c.isEventEnabled(driver.EventWaiting) {
-		facts, err := c.store.Check(ctx)
-		if err != nil {
-			return pending, err
+	for _, ch := range c.all {
+		if ch.isPosting.Load() {
+			continue
 		}
-		pending.operations = facts.Waiting
+		claimed, err := ch.claimTurn(ctx)
+		if err != nil || !claimed && ch.state.Holder != "" {
+			return nil, err
+		}
+		if claimed {
+			ready = append(ready, ch)
+		}
 	}
-	return pending, nil
+	return ready, nil
 }
 
 // collectMessages claims the due notifications. It drops those that are outdated, or are about something that ended
-// before since, when the chat's first sender started.
-func (c *chatSender) collectMessages(ctx context.Context, since time.Time) ([]message, error) {
+// before the first sender for any of the channels started.
+func (c *chatSender) collectMessages(ctx context.Context) ([]message, error) {
+	oldest := slices.MinFunc(c.all, func(a, b *chatChannel) int { return a.state.Since.Compare(b.state.Since) })
+	since := oldest.state.Since
+	isRelevant := func(m message) bool {
+		outdated := m.event == driver.EventWaiting && !m.needsOperator()
+		predatesChat := m.reportsEnd() && m.settledAt.Before(since)
+		return !outdated && !predatesChat
+	}
 	operations, operationsErr := drainMessages(func() ([]message, int, error) {
-		return c.claimRelevantOperations(ctx, since)
+		messages, skipped, err := c.claimOperationMessages(ctx, collectBatchSize, isRelevant)
+		for i := range messages {
+			c.addRequest(ctx, &messages[i])
+		}
+		return messages, skipped, err
 	})
 	audience := desk.Subscription{Events: c.events, Chat: true, Since: since}
 	requests, requestsErr := drainMessages(func() ([]message, int, error) {
 		return c.claimRequestMessages(ctx, audience, collectBatchSize)
 	})
 	return append(operations, requests...), errors.Join(operationsErr, requestsErr)
+}
+
+// addRequest adds the approval request of a message's operation, if it has one. After an error, the message still
+// identifies the operation.
+func (c *chatSender) addRequest(ctx context.Context, m *message) {
+	if !m.isGranted {
+		return
+	}
+	known, err := c.store.Find(ctx, m.operationID)
+	if err != nil || known.Request == nil {
+		return
+	}
+	m.origin = new(c.requests.Describe(known.Request))
+	m.data.Link = cmp.Or(m.data.Link, c.links.requestLink(m.operationID))
 }
 
 // drainMessages calls take until it fails or finds nothing, or until maxCollected or maxCollectTime is reached.
@@ -120,87 +170,71 @@ func drainMessages(take func() (taken []message, skipped int, _ error)) (all []m
 	return all, nil
 }
 
-// claimRelevantOperations claims a batch of notifications about operations. It marks the irrelevant ones as delivered,
-// and counts them in skipped.
-func (c *chatSender) claimRelevantOperations(
-	ctx context.Context, since time.Time,
-) (relevant []message, skipped int, _ error) {
-	taken, err := c.claimOperationMessages(ctx, collectBatchSize)
-	for _, m := range taken {
-		outdated := m.event == driver.EventWaiting && !m.needsOperator()
-		predatesChat := m.event == driver.EventSettled && m.settledAt.Before(since)
-		if outdated || predatesChat {
-			skipped++
-			err = cmp.Or(err, m.saveResult(ctx, "", 0))
-		} else {
-			relevant = append(relevant, m)
-		}
+// A backlog counts the pending approval requests, and the operations that an operator must resolve. It includes those
+// whose notifications went to another receiver.
+type backlog struct{ requests, operations int }
+
+// countBacklog counts the backlog of the kinds that go to ch.
+func (c *chatSender) countBacklog(ctx context.Context, ch *chatChannel) (pending backlog, err error) {
+	if approver, ok := c.store.(driver.Approver); ok && c.isEventEnabled(driver.EventRequestWaiting) {
+		pending.requests, err = countItems(
+			func(cursor string) (driver.Page[driver.Known], error) {
+				f := driver.RequestFilter{Stage: driver.StageWaiting, Cursor: cursor, Limit: maxCollected}
+				return approver.Requests(ctx, f)
+			},
+			func(known driver.Known) bool { return c.channelOf(known.Request.Intent.Kind) == ch })
 	}
-	return relevant, skipped, err
+	if err == nil && c.isEventEnabled(driver.EventWaiting) {
+		escalated := []driver.Status{driver.NeedsReconciliation, driver.Conflict}
+		pending.operations, err = countItems(
+			func(cursor string) (driver.Page[driver.Operation], error) {
+				return c.store.Operations(ctx, driver.Filter{Statuses: escalated, Cursor: cursor, Limit: maxCollected})
+			},
+			func(op driver.Operation) bool { return c.channelOf(op.Intent.Kind) == ch })
+	}
+	return pending, err
 }
 
-// postText posts text to the chat, and saves the result for each of the notifications that it covers.
-func (c *chatSender) postText(ctx context.Context, text string, messages []message) error {
-	body, err := json.Marshal(map[string]any{"text": text, "unfurl_links": false})
-	if err != nil {
-		return err
-	}
-	id := "summary_" + rand.Text()
-	if len(messages) == 1 {
-		id = messages[0].id
-	}
-	result := c.post(ctx, id, body)
-	stopped := errors.Is(ctx.Err(), context.Canceled)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sendLease)
-	defer cancel()
-	c.unrecorded = &result
-	recordErr := c.recordLastPost(ctx)
-	for _, m := range messages {
-		delay := wait.Backoff{First: initialBackoff, Longest: maxChatBackoff}.After(m.attempts)
-		switch {
-		case result.gone:
-			delay = untilManualRetry
-		case result.retryAfter > 0 || stopped:
-			delay = result.retryAfter
+// countItems counts the matching items on the first maxCountedPages pages.
+func countItems[T any](read func(cursor string) (driver.Page[T], error), matches func(T) bool) (n int, _ error) {
+	cursor := ""
+	for range maxCountedPages {
+		page, err := read(cursor)
+		if err != nil {
+			return 0, err
 		}
-		if err := m.saveResult(ctx, result.problem, delay); err != nil { // the rest are due when their leases expire
-			return errors.Join(recordErr, err)
+		for _, item := range page.Items {
+			if matches(item) {
+				n++
+			}
+		}
+		if cursor = page.Next; cursor == "" {
+			break
 		}
 	}
-	if result.problem != "" {
-		return errors.Join(recordErr, fmt.Errorf("a chat message with %s: %s",
-			pluralize(len(messages), "notification", "notifications"), result.problem))
-	}
-	return recordErr
+	return n, nil
 }
 
-// recordLastPost counts the last post toward the shared rate limit, if that hasn't happened yet. This sender posts
-// nothing else until it succeeds.
-func (c *chatSender) recordLastPost(ctx context.Context) error {
-	r := c.unrecorded
-	if r == nil {
-		return nil
-	}
-	_, _, err := c.limiter.updateState(ctx, func(state *rateState, now time.Time) bool {
-		state.recordPost(c.name, now, r.retryAfter) // [Q14]
-		state.Greeted = state.Greeted || r.problem == ""
-		return true
-	})
-	if err == nil {
-		c.unrecorded = nil
-	}
-	return err
-}
-
-// releaseTurn ends this sender's turn at shutdown, so that other senders don't have to wait for it to expire.
-func (c *chatSender) releaseTurn(ctx context.Context) {
+// stop waits for the posts in flight, and then returns this sender's notifications and turns, so that other senders
+// don't have to wait for them to expire.
+func (c *chatSender) stop(ctx context.Context) {
+	c.posts.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
-	if c.recordLastPost(ctx) != nil {
-		return // let the turn expire
-	}
-	_, _, _ = c.limiter.updateState(ctx, func(state *rateState, now time.Time) bool {
+	release := func(state *rateState, now time.Time) bool {
 		state.releaseTurn(c.name, now)
 		return true
-	})
+	}
+	// After an error, the leases expire instead.
+	for _, ch := range c.all {
+		if ch.recordLastPost(ctx) == nil {
+			_, _, _ = ch.limiter.updateState(ctx, release)
+		}
+	}
+	if len(c.all) > 1 {
+		_, _, _ = c.dispatcher.updateState(ctx, release)
+	}
+	for _, ch := range c.all {
+		_ = postponeAll(ctx, ch.takeHeld(), senderStopped, 0)
+	}
 }

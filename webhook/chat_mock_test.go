@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -21,9 +22,11 @@ import (
 //	https://api.slack.com/docs/rate-limits
 //
 // Slack tolerates short bursts, and doesn't say how short, so the mock tolerates none. As Mattermost, it follows
-// https://developers.mattermost.com/integrate/webhooks/incoming/, which names no limit of the rate.
+// https://developers.mattermost.com/integrate/webhooks/incoming/, which names no limit of the rate. As Microsoft Teams,
+// it follows the pages at readCard.
 type channel struct {
-	mattermost bool
+	mattermost, teams bool
+	hangs             atomic.Bool
 
 	mu        sync.Mutex
 	posts     []string
@@ -40,6 +43,10 @@ type failure struct {
 }
 
 func (c *channel) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.hangs.Load() {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
 	w := httptest.NewRecorder()
 	c.ServeHTTP(w, r)
 	return w.Result(), nil
@@ -58,6 +65,10 @@ func (c *channel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		} else {
 			io.WriteString(w, slack)
 		}
+	}
+	if c.teams {
+		c.serveTeams(w, r)
+		return
 	}
 	var message struct{ Text string }
 	switch err := json.NewDecoder(r.Body).Decode(&message); {

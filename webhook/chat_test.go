@@ -37,6 +37,7 @@ type chatFixture struct {
 	desk    *approvals.Desk
 	channel *channel
 	url     string
+	others  map[string]*channel // by kind
 	log     logBuffer
 }
 
@@ -66,21 +67,31 @@ func withChatFixture(t *testing.T, test func(*chatFixture)) {
 			&pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}))
 		defer m.gate.Close()
 		m.desk = must.Value(approvals.New(t.Context(), m.gate,
-			approvals.Rule{Kind: "deploy", People: 2, AnswerWithin: 20 * time.Minute}))
+			approvals.Rule{Kind: "deploy", People: 2, AnswerWithin: 20 * time.Minute},
+			approvals.Rule{Kind: "refund"}, approvals.Rule{Kind: "payout"}))
 		test(m)
 	})
 }
 
 // start runs a sender on a view of the store, until stop or the end of the test.
 func (m *chatFixture) start(store driver.Store, events ...string) (stop func()) {
+	urls := map[string]string{}
+	for kind := range m.others {
+		urls[kind] = "https://chat.example/hooks/hush-" + kind
+	}
 	s := must.Value(NewSender(store, m.url, nil, &SenderOptions{
-		Chat:      true,
+		Chat:      !m.channel.teams,
+		Teams:     m.channel.teams,
+		Channels:  urls,
 		Events:    events,
 		Console:   consoleURL,
 		Approvals: m.desk,
 		Logger:    slog.New(slog.NewTextHandler(&m.log, nil)),
 	}))
 	s.client.Transport = m.channel
+	for kind, other := range m.others {
+		s.channels[kind].client.Transport = other
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })

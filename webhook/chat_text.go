@@ -14,8 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/spelling"
 )
 
-// This file formats notifications for Slack and Mattermost. The text never includes an intent's details, so that
-// approvers review a request in the same place where they decide on it.
+// This file formats notifications for a chat. The text never includes an intent's details, so that approvers
+// review a request in the same place where they decide on it.
 
 // These limits keep a message below the 4,000 characters that Slack recommends.
 const (
@@ -46,7 +46,7 @@ func (m message) topic() topic {
 		return topicDuplicate
 	case m.event == driver.EventWaiting:
 		return topicUnreconciled
-	case m.event == driver.EventSettled && m.data.Status == driver.Failed.String():
+	case m.reportsEnd() && m.data.Status == driver.Failed.String():
 		return topicFailed
 	case m.event == driver.EventSettled:
 		return topicSettled
@@ -86,59 +86,69 @@ const (
 	listRequests     = "pawl approvals"
 	listUnreconciled = "pawl operations --status needs_reconciliation --status conflict"
 	listOperations   = "pawl operations"
+	listFailed       = "pawl approvals --status failed"
 )
 
-// chatText formats notifications as one post, or returns "" if there is nothing to report. If the backlog (total) is
-// larger than what the notifications cover, it appends the totals.
-func (l links) chatText(messages []message, total backlog) string {
+// chatParagraphs formats notifications as one post, which is empty if there is nothing to report. If the backlog
+// (total) is larger than what the notifications cover, it appends the totals.
+func (l links) chatParagraphs(messages []message, total backlog) (parts []paragraph) {
 	var counts [numTopics]int
 	for _, m := range messages {
 		counts[m.topic()]++
 	}
-	var parts []string
 	if len(messages) > maxShownInFull {
 		parts = l.summary(messages, counts)
 	} else {
 		for _, m := range messages {
-			parts = append(parts, m.text(true))
+			parts = append(parts, m.paragraph(true))
 		}
 	}
 	if total.requests > counts[topicWaiting]+counts[topicExpiring] {
-		parts = append(parts, "In total, "+topicWaiting.formatCount(total.requests)+".\n"+
-			commandLine(listRequests, l.inbox))
+		text := "In total, " + topicWaiting.formatCount(total.requests) + "."
+		parts = append(parts, newParagraph(text, listRequests, l.inbox))
 	}
 	if total.operations > counts[topicUnreconciled] {
-		parts = append(parts, "In total, "+topicUnreconciled.formatCount(total.operations)+".\n"+
-			commandLine(listUnreconciled, l.unreconciled))
+		text := "In total, " + topicUnreconciled.formatCount(total.operations) + "."
+		parts = append(parts, newParagraph(text, listUnreconciled, l.unreconciled))
 	}
-	return strings.Join(parts, "\n\n")
+	return parts
+}
+
+func newParagraph(text, command, link string) paragraph {
+	return paragraph{text: text, actions: []chatAction{{command: command, link: link}}}
 }
 
 // summary returns the paragraphs of a summary: the count for each topic, and then the most urgent notifications.
-func (l links) summary(messages []message, counts [numTopics]int) []string {
+func (l links) summary(messages []message, counts [numTopics]int) []paragraph {
 	var sentences []string
 	for t, n := range counts {
 		if n > 0 {
 			sentences = append(sentences, topic(t).formatCount(n)+".")
 		}
 	}
-	head := "Since the last message: " + strings.Join(sentences, " ")
-	if slices.ContainsFunc(messages, func(m message) bool { return m.request != nil }) {
-		head += "\n" + commandLine(listRequests, l.inbox)
+	head := paragraph{text: "Since the last message: " + strings.Join(sentences, " ")}
+	addAction := func(command, link string) {
+		head.actions = append(head.actions, chatAction{command: command, link: link})
 	}
+	if slices.ContainsFunc(messages, func(m message) bool { return m.request != nil }) {
+		addAction(listRequests, l.inbox)
+	}
+	needsAudit := func(m message) bool { return m.request == nil && (m.origin == nil || m.topic() != topicFailed) }
 	switch {
 	case counts[topicUnreconciled] > 0:
-		head += "\n" + commandLine(listUnreconciled, l.unreconciled)
-	case counts[topicDuplicate]+counts[topicFailed]+counts[topicSettled] > 0:
-		head += "\n" + commandLine(listOperations, l.operations)
+		addAction(listUnreconciled, l.unreconciled)
+	case slices.ContainsFunc(messages, needsAudit):
+		addAction(listOperations, l.operations)
+	case counts[topicFailed] > 0:
+		addAction(listFailed, l.failed)
 	}
-	parts := []string{head}
+	parts := []paragraph{head}
 	if len(messages) > maxInSummary {
-		parts = append(parts, fmt.Sprintf("The %d most urgent:", maxInSummary))
+		parts = append(parts, paragraph{text: fmt.Sprintf("The %d most urgent:", maxInSummary)})
 	}
 	urgent := slices.SortedStableFunc(slices.Values(messages), byUrgency)
 	for _, m := range urgent[:min(len(urgent), maxInSummary)] {
-		parts = append(parts, m.text(false))
+		parts = append(parts, m.paragraph(false))
 	}
 	return parts
 }
@@ -152,18 +162,18 @@ func byUrgency(a, b message) int {
 	return order
 }
 
-// commandLine formats a command that the reader can paste, followed by link, which can be empty.
-func commandLine(command, link string) string { return strings.TrimSpace("`" + command + "` " + link) }
-
-// text formats one notification. The suggested command uses the operation ID, which needs no quoting and no tenant.
-func (m message) text(withReason bool) string {
+// paragraph formats one notification. The suggested command uses the operation ID, which needs no quoting and no
+// tenant.
+func (m message) paragraph(withReason bool) paragraph {
 	switch {
+	case m.request == nil && m.origin != nil && m.reportsEnd(): // an approver can't run pawl history
+		return newParagraph(operationText(m), "pawl approvals "+m.data.ID, m.data.Link)
 	case m.request == nil:
-		return operationText(m) + "\n" + commandLine("pawl history "+m.data.ID, m.data.Link)
+		return newParagraph(operationText(m), "pawl history "+m.data.ID, m.data.Link)
 	case m.data.Status == rules.RequestWaiting:
-		return requestText(m.request, withReason) + "\n" + commandLine("pawl approve "+m.data.ID, m.data.Link)
+		return newParagraph(requestText(m.request, withReason), "pawl approve "+m.data.ID, m.data.Link)
 	}
-	return requestText(m.request, withReason) + "\n" + commandLine("pawl approvals "+m.data.ID, m.data.Link)
+	return newParagraph(requestText(m.request, withReason), "pawl approvals "+m.data.ID, m.data.Link)
 }
 
 func operationText(m message) string {
@@ -175,8 +185,13 @@ func operationText(m message) string {
 	if m.topic() == topicFailed {
 		what = "has failed"
 	}
-	return fmt.Sprintf("Operation `%s` of the kind %s %s. Its status is `%s`.",
-		m.data.ID, sanitizeText(m.data.Kind, maxNameLength), what, m.data.Status)
+	kind := sanitizeText(m.data.Kind, maxNameLength)
+	subject := fmt.Sprintf("Operation `%s` of the kind %s", m.data.ID, kind)
+	if m.origin != nil {
+		subject = fmt.Sprintf("The action of the request %s (%s) of %s",
+			requestName(m.origin), kind, sanitizeText(m.origin.Requester, maxNameLength))
+	}
+	return fmt.Sprintf("%s %s. Its status is `%s`.", subject, what, m.data.Status)
 }
 
 // requestText describes an event of an approval request, followed by the request's current state.

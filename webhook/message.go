@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,7 +26,13 @@ type message struct {
 	// saveResult marks the notification as delivered if problem is empty. Otherwise, it schedules a retry after delay.
 	saveResult func(ctx context.Context, problem string, delay time.Duration) error
 
-	settledAt time.Time // set only for an operation
+	claimedAt time.Time // on the local clock
+
+	// These fields are set only for an operation.
+	operationID driver.OperationID
+	settledAt   time.Time
+	isGranted   bool               // it runs under a grant, not an idempotency key
+	origin      *desk.Notification // its approval request, if it has one; only for a chat
 }
 
 // eventData is the data field of a webhook's body.
@@ -51,8 +58,9 @@ func isRequestEvent(event string) bool { return strings.HasPrefix(event, request
 // along with an error.
 func (s *Sender) claimMessages(ctx context.Context) (taken []message, skipped int, _ error) {
 	requests, skipped, requestsErr := s.claimRequestMessages(ctx, desk.Subscription{Events: s.events}, sendBatchSize)
-	operations, operationsErr := s.claimOperationMessages(ctx, sendBatchSize)
-	return append(requests, operations...), skipped, errors.Join(requestsErr, operationsErr)
+	keepAll := func(message) bool { return true }
+	operations, dropped, operationsErr := s.claimOperationMessages(ctx, sendBatchSize, keepAll)
+	return append(requests, operations...), skipped + dropped, errors.Join(requestsErr, operationsErr)
 }
 
 func (s *Sender) claimRequestMessages(
@@ -61,19 +69,21 @@ func (s *Sender) claimRequestMessages(
 	if !slices.ContainsFunc(s.events, isRequestEvent) {
 		return nil, 0, nil
 	}
+	claimedAt := time.Now()
 	notices, skipped, err := s.requests.Take(ctx, a, limit, sendLease)
 	for _, n := range notices {
 		taken = append(taken, message{
-			id:       fmt.Sprintf("%s_%s_%d", n.Event, n.ID, n.Number),
-			event:    n.Event,
-			attempts: n.Attempts,
-			request:  &n,
+			id:        fmt.Sprintf("%s_%s_%d", n.Event, n.ID, n.Number),
+			event:     n.Event,
+			attempts:  n.Attempts,
+			request:   &n,
+			claimedAt: claimedAt,
 			data: eventData{
 				ID:        n.ID.String(),
 				Kind:      n.Kind,
 				Tenant:    n.Tenant,
 				Status:    n.Status,
-				Link:      strings.ReplaceAll(s.links.request, "{id}", n.ID.String()),
+				Link:      s.links.requestLink(n.ID),
 				Approvals: &approvalCount{Given: n.Approved, Needed: n.Required},
 			},
 			saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
@@ -84,32 +94,67 @@ func (s *Sender) claimRequestMessages(
 	return taken, skipped, err
 }
 
-func (s *Sender) claimOperationMessages(ctx context.Context, limit int) (taken []message, _ error) {
-	events := slices.DeleteFunc(slices.Clone(s.events), isRequestEvent)
-	if len(events) == 0 {
-		return nil, nil
+// claimOperationMessages claims a batch of notifications about operations. It marks those that aren't relevant as
+// delivered, and counts them in skipped.
+func (s *Sender) claimOperationMessages(
+	ctx context.Context, limit int, isRelevant func(message) bool,
+) (taken []message, skipped int, _ error) {
+	// The store has no event for failures, so they come from the notifications of all settled operations.
+	onlyFailures := s.isEventEnabled(driver.EventFailed) && !s.isEventEnabled(driver.EventSettled)
+	events := slices.DeleteFunc(slices.Clone(s.events), func(event string) bool {
+		return isRequestEvent(event) || event == driver.EventFailed
+	})
+	if onlyFailures {
+		events = append(events, driver.EventSettled)
 	}
+	if len(events) == 0 {
+		return nil, 0, nil
+	}
+	claimedAt := time.Now()
 	notices, err := s.notifier.TakeNotices(ctx, events, limit, sendLease)
 	for _, n := range notices {
-		o := n.Operation
-		taken = append(taken, message{
-			id:        n.Event + "_" + o.ID.String(),
-			event:     n.Event,
-			attempts:  n.Attempts,
-			settledAt: o.SettledAt,
-			data: eventData{
-				ID:     o.ID.String(),
-				Kind:   o.Intent.Kind,
-				Tenant: o.Caller.Tenant,
-				Status: o.Status.String(),
-				Link:   strings.ReplaceAll(s.links.operation, "{id}", o.ID.String()),
-			},
-			saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
-				return s.notifier.AnswerNotice(ctx, n, problem, delay)
-			},
-		})
+		event := n.Event
+		if onlyFailures && event == driver.EventSettled {
+			event = driver.EventFailed
+		}
+		m := s.newOperationMessage(n, event)
+		m.claimedAt = claimedAt
+		hasEvent := event != driver.EventFailed || m.isGranted && n.Operation.Status == driver.Failed
+		if hasEvent && isRelevant(m) {
+			taken = append(taken, m)
+			continue
+		}
+		skipped++
+		err = cmp.Or(err, m.saveResult(ctx, "", 0))
 	}
-	return taken, err
+	return taken, skipped, err
+}
+
+func (s *Sender) newOperationMessage(n driver.Notice, event string) message {
+	o := n.Operation
+	return message{
+		id:          event + "_" + o.ID.String(),
+		event:       event,
+		attempts:    n.Attempts,
+		operationID: o.ID,
+		settledAt:   o.SettledAt,
+		isGranted:   !o.Use.IsKey(),
+		data: eventData{
+			ID:     o.ID.String(),
+			Kind:   o.Intent.Kind,
+			Tenant: o.Caller.Tenant,
+			Status: o.Status.String(),
+			Link:   strings.ReplaceAll(s.links.operation, "{id}", o.ID.String()),
+		},
+		saveResult: func(ctx context.Context, problem string, delay time.Duration) error {
+			return s.notifier.AnswerNotice(ctx, n, problem, delay)
+		},
+	}
+}
+
+// reportsEnd reports whether m announces an operation's final status.
+func (m message) reportsEnd() bool {
+	return m.event == driver.EventSettled || m.event == driver.EventFailed
 }
 
 // needsOperator reports whether m announces an escalated operation that an operator still has to resolve.

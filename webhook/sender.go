@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -18,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -36,8 +38,8 @@ const (
 // SenderOptions configure a [Sender]. A nil *SenderOptions selects the defaults.
 type SenderOptions struct {
 	// Events selects the events to send, from the constants in package driver, such as [driver.EventWaiting] and
-	// [driver.EventRequestWaiting]. The default is all except [driver.EventRequestExpiring], or with Chat, all except
-	// [driver.EventSettled].
+	// [driver.EventRequestWaiting]. The default omits [driver.EventFailed], and also
+	// [driver.EventRequestExpiring], or with Chat, [driver.EventSettled].
 	Events []string
 	// AllowAddresses lists the private address ranges that the sender may connect to. A receiver that isn't in
 	// them must have a public address and an https URL. With Proxy, the sender must be able to resolve the name in an
@@ -55,6 +57,12 @@ type SenderOptions struct {
 	// started are skipped. If the store doesn't implement [driver.Pacer], each sender has its own rate limit, and every
 	// start counts as the first.
 	Chat bool
+	// Teams is like Chat, but sends an Adaptive Card to a webhook of the Workflows app in Microsoft Teams.
+	Teams bool
+	// Channels maps kinds of action to the URLs of other channels of the chat. Other kinds go to the sender's receiver.
+	// Each channel has its own rate limit and summaries, and one that fails doesn't affect the others. It requires Chat
+	// or Teams.
+	Channels map[string]string
 	// Link is the URL at which approvers review a request, with {id} as a placeholder for its operation ID. The default
 	// is the request's page under Console.
 	Link string
@@ -96,13 +104,20 @@ type Sender struct {
 	store    driver.Store
 	notifier driver.Notifier // queue of notifications about operations
 	requests desk.Outbox     // queue of notifications about approval requests
-	url      string
-	chat     bool
-	links    links
-	secrets  []*standard.Webhook
-	events   []string
-	client   *http.Client
-	log      *slog.Logger
+	endpoint
+	channels    map[string]endpoint // by kind
+	chat, teams bool
+	links       links
+	secrets     []*standard.Webhook
+	events      []string
+	log         *slog.Logger
+}
+
+// An endpoint is a URL to which notifications are posted.
+type endpoint struct {
+	url    string
+	client *http.Client
+	label  string // identifies one of SenderOptions.Channels in a log, which must not contain the URL
 }
 
 // NewSender returns a sender that posts to the URL receiver. Call [Sender.Run] to start it. The secrets are Standard
@@ -123,8 +138,9 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 		store:    store,
 		notifier: notifier,
 		requests: desk.OutboxOf(store),
-		url:      receiver,
-		chat:     o.Chat,
+		endpoint: endpoint{url: receiver},
+		chat:     o.Chat || o.Teams,
+		teams:    o.Teams,
 		log:      o.Logger,
 	}
 	if s.log == nil {
@@ -147,6 +163,9 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 	if s.client, err = newHTTPClient(receiver, o); err != nil {
 		return nil, err
 	}
+	if s.channels, err = openChannels(o); err != nil {
+		return nil, err
+	}
 	for _, secret := range secrets {
 		w, err := parseStandardSecret(secret)
 		if err != nil { // omit its text, which can quote the secret
@@ -154,10 +173,28 @@ func NewSender(store driver.Store, receiver string, secrets []string, o *SenderO
 		}
 		s.secrets = append(s.secrets, w)
 	}
-	if len(s.secrets) == 0 && !o.Chat {
+	if len(s.secrets) == 0 && !s.chat {
 		return nil, errNoSecret()
 	}
 	return s, nil
+}
+
+func openChannels(o *SenderOptions) (map[string]endpoint, error) {
+	if len(o.Channels) > 0 && !o.Chat && !o.Teams {
+		return nil, misconfigured("only a chat can have a channel for each kind; signed webhooks have one receiver")
+	}
+	channels := map[string]endpoint{}
+	for _, kind := range slices.Sorted(maps.Keys(o.Channels)) {
+		if err := rules.CheckKind(kind); err != nil {
+			return nil, misconfigured("a channel's kind is invalid: %v", err)
+		}
+		client, err := newHTTPClient(o.Channels[kind], o)
+		if err != nil {
+			return nil, fmt.Errorf("the channel of the kind %s: %w", kind, err)
+		}
+		channels[kind] = endpoint{url: o.Channels[kind], client: client, label: " for the channel of the kind " + kind}
+	}
+	return channels, nil
 }
 
 func misconfigured(format string, args ...any) error {
@@ -170,7 +207,7 @@ func errNoSecret() error {
 
 func selectEvents(o *SenderOptions) ([]string, error) {
 	all := []string{
-		driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
+		driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled, driver.EventFailed,
 		driver.EventRequestWaiting, driver.EventRequestAnswered,
 		driver.EventRequestExpiring, driver.EventRequestExpired,
 	}
@@ -183,16 +220,21 @@ func selectEvents(o *SenderOptions) ([]string, error) {
 		return slices.Clone(o.Events), nil
 	}
 	excluded := driver.EventRequestExpiring // a receiver written for an older version may reject an unknown type
-	if o.Chat {
+	if o.Chat || o.Teams {
 		excluded = driver.EventSettled
 	}
-	return slices.DeleteFunc(all, func(event string) bool { return event == excluded }), nil
+	isExcluded := func(event string) bool { return event == excluded || event == driver.EventFailed }
+	return slices.DeleteFunc(all, isExcluded), nil
 }
 
 // links holds the URLs of the web pages that notifications link to. A URL is empty if it isn't configured.
 type links struct {
-	request, operation              string // templates that contain {id}
-	inbox, operations, unreconciled string
+	request, operation                      string // templates that contain {id}
+	inbox, operations, unreconciled, failed string
+}
+
+func (l links) requestLink(id driver.OperationID) string {
+	return strings.ReplaceAll(l.request, "{id}", id.String())
 }
 
 func buildLinks(o *SenderOptions) (l links, _ error) {
@@ -212,6 +254,7 @@ func buildLinks(o *SenderOptions) (l links, _ error) {
 			inbox:        console + "/",
 			operations:   console + "/operations",
 			unreconciled: console + "/operations?view=person",
+			failed:       console + "/requests?view=failed",
 		}
 	}
 	if o.Link != "" {
@@ -230,10 +273,13 @@ func isValidLink(link string) bool {
 // another sender retries.
 func (s *Sender) Run(ctx context.Context) {
 	defer s.client.CloseIdleConnections()
+	for _, channel := range s.channels {
+		defer channel.client.CloseIdleConnections()
+	}
 	send := s.sendBatch
 	if s.chat {
 		c := s.newChatSender()
-		defer c.releaseTurn(ctx)
+		defer c.stop(ctx)
 		send = c.sendBatch
 	}
 	var nextScan time.Time
@@ -286,7 +332,7 @@ func (s *Sender) deliver(ctx context.Context, m message) error {
 	if err != nil {
 		return err
 	}
-	result := s.post(ctx, m.id, body)
+	result := s.post(ctx, s.endpoint, m.id, body)
 	delay := wait.Backoff{First: initialBackoff, Longest: time.Hour}.After(m.attempts)
 	delay = delay/2 + rand.N(delay/2)
 	switch {

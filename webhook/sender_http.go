@@ -189,8 +189,8 @@ type deliveryResult struct {
 }
 
 // post signs body with each secret, and makes one attempt to send it.
-func (s *Sender) post(ctx context.Context, id string, body []byte) deliveryResult {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
+func (s *Sender) post(ctx context.Context, to endpoint, id string, body []byte) deliveryResult {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to.url, bytes.NewReader(body))
 	if err != nil {
 		return deliveryResult{problem: "the URL can't be used"}
 	}
@@ -204,7 +204,7 @@ func (s *Sender) post(ctx context.Context, id string, body []byte) deliveryResul
 	request.Header.Set(standard.HeaderWebhookID, id)
 	request.Header.Set(standard.HeaderWebhookTimestamp, fmt.Sprint(now.Unix()))
 	request.Header.Set(standard.HeaderWebhookSignature, strings.Join(signatures, " "))
-	response, err := s.client.Do(request)
+	response, err := to.client.Do(request)
 	if err != nil {
 		return deliveryResult{problem: describeTransportError(err)}
 	}
@@ -251,6 +251,8 @@ func slackErrorCode(body []byte) string {
 	return code
 }
 
+const senderStopped = "the sender stopped"
+
 // describeTransportError explains why there was no response. It omits the URL and the receiver's response text.
 func describeTransportError(err error) string {
 	var urlErr *url.Error
@@ -262,7 +264,7 @@ func describeTransportError(err error) string {
 	var certificate *tls.CertificateVerificationError
 	switch {
 	case errors.Is(err, context.Canceled):
-		return "the sender stopped"
+		return senderStopped
 	case errors.As(err, &tunnel):
 		return tunnel.Error()
 	case errors.As(err, &network):

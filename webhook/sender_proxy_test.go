@@ -66,7 +66,7 @@ func TestSender_Proxy(t *testing.T) {
 		trust := chat.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 		trust.ServerName = "127.0.0.1"
 		s.client.Transport.(*http.Transport).TLSClientConfig = trust
-		if got := s.post(t.Context(), "", []byte(`{"text":"hello"}`)).problem; got != want {
+		if got := s.post(t.Context(), s.endpoint, "", []byte(`{"text":"hello"}`)).problem; got != want {
 			t.Errorf("with the password %q, the problem is %q, want %q", password, got, want)
 		}
 		s.client.CloseIdleConnections()

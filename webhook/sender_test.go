@@ -302,7 +302,7 @@ func TestSender_Unreachable(t *testing.T) {
 		{private, goneURL, "refused"},
 	} {
 		c.from.url = c.url + "/?token=hush"
-		problem := c.from.post(t.Context(), "", nil).problem
+		problem := c.from.post(t.Context(), c.from.endpoint, "", nil).problem
 		if !strings.Contains(problem, c.want) || strings.Contains(problem, "hush") {
 			t.Errorf("the problem with %s is %q, want %q", c.url, problem, c.want)
 		}

@@ -9,8 +9,8 @@
 // The read function converts a webhook's body to a [pawl.Observation]. Write your own, or use [Fields] to extract the
 // observation by JSON field paths.
 //
-// To notify a webhook endpoint, Slack, or Mattermost about operations and approval requests, create a [Sender] with
-// [NewSender], and call [Sender.Run].
+// To notify a webhook endpoint, Slack, Mattermost, or Microsoft Teams about operations and approval requests, create a
+// [Sender] with [NewSender], and call [Sender.Run].
 package webhook
 
 import (
