@@ -38,6 +38,11 @@ identity_providers:
 
 console:
   url: https://pawl.example.com/console/
+  # How approvers see a refund, and where they find its ticket. {$id} is the request's ID.
+  sentences:
+    refund.create: Refund {money(amount, currency)} for order {order}
+  links:
+    refund.create: https://support.example.com/tickets/{$id}
   openid:
     issuer: https://login.example.com
     client_id: pawl-console
@@ -48,7 +53,7 @@ console:
     userinfo: true # many providers return the email address only from this endpoint
 
 notify:
-  format: slack # or mattermost
-  url_file: chat.url
-  # The default events, and settled, which reports failed actions.
-  events: [settled, waiting, duplicate_suspected, request_waiting, request_answered, request_expiring, request_expired]
+  format: slack # or mattermost, or teams
+  url_file: chat.url # to give a kind its own channel, add channels: {refund.create: refunds-chat.url}
+  # The default events, and failed, which reports approved actions that failed.
+  events: [failed, waiting, duplicate_suspected, request_waiting, request_answered, request_expiring, request_expired]

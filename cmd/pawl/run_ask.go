@@ -35,7 +35,7 @@ func (c *runCommand) addCommandToIntent() error {
 		return driver.Errorf(driver.ErrInvalid,
 			"--key is for an action without approval; with --ask, replace it with%s", formatFlag("grant", c.Key))
 	}
-	intent, err := rules.NewIntent(cmp.Or(c.Kind, "command.run"), []byte(cmp.Or(c.Details, "{}")))
+	intent, err := rules.NewIntent(cmp.Or(c.Kind, rules.CommandKind), []byte(cmp.Or(c.Details, "{}")))
 	var fields map[string]json.RawMessage
 	if err != nil || json.Unmarshal([]byte(intent.Details), &fields) != nil || fields["command"] != nil {
 		return cmp.Or(err, driver.Errorf(driver.ErrInvalid,

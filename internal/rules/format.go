@@ -105,6 +105,9 @@ const (
 	storeRetention     = "RetainOperations"          // a setting, and the value of a kind without its own period
 )
 
+// CommandKind is the kind of a command that pawl run performs, unless its user names another.
+const CommandKind = "command.run"
+
 // ToolWithdrawn begins the reason of a tool call that Pawl withdrew, or failed without calling its tool. The ID of the
 // unsuccessful call follows, up to a comma.
 const ToolWithdrawn = "Pawl withdrew it, because it was queued behind the request "

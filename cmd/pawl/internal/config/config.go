@@ -170,20 +170,21 @@ type Webhook struct {
 
 // Notify configures outgoing notifications and their receiver.
 type Notify struct {
-	URL            string   `yaml:"url,omitempty" help:"The URL that receives notifications. It must be the same on all servers."`
-	URLFile        string   `yaml:"url_file,omitempty" help:"The file containing the URL, as an alternative to url. Use it for chat URLs, which are secret."`
-	Format         Format   `yaml:"format,omitempty" help:"Use json for applications. The slack and mattermost formats send a chat message, and need no secret_file. The default is json."`
-	Link           string   `yaml:"link,omitempty" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
-	SecretFile     string   `yaml:"secret_file,omitempty" help:"The file containing the Standard Webhooks signing secret. During rotation, it can contain both secrets, one per line."`
-	Events         []Event  `yaml:"events,omitempty" help:"The events to send. The default is all, except request_expiring for the json format and settled for chat formats."`
-	AllowAddresses []string `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. A receiver at any other address must be public, and use HTTPS."`
-	Proxy          string   `yaml:"proxy,omitempty" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
+	URL            string            `yaml:"url,omitempty" help:"The URL that receives notifications. It must be the same on all servers."`
+	URLFile        string            `yaml:"url_file,omitempty" help:"The file containing the URL, as an alternative to url. Use it for chat URLs, which are secret."`
+	Channels       map[string]string `yaml:"channels,omitempty" help:"The URL files of other channels of the chat, by kind. Other kinds use url_file."`
+	Format         Format            `yaml:"format,omitempty" help:"Use json for applications. The slack, mattermost, and teams formats send a chat message, and need no secret_file. The default is json."`
+	Link           string            `yaml:"link,omitempty" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
+	SecretFile     string            `yaml:"secret_file,omitempty" help:"The file containing the Standard Webhooks signing secret. During rotation, it can contain both secrets, one per line."`
+	Events         []Event           `yaml:"events,omitempty" help:"The events to send. The default omits failed, and also request_expiring for the json format, or settled for chat formats."`
+	AllowAddresses []string          `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. A receiver at any other address must be public, and use HTTPS."`
+	Proxy          string            `yaml:"proxy,omitempty" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
 }
 
 // Chat reports whether notifications are formatted as chat messages.
 func (n Notify) Chat() bool { return n.Format != "" && n.Format != "json" }
 
-// Format is the body format of notifications: json, slack, or mattermost.
+// Format is the body format of notifications: json, slack, mattermost, or teams.
 type Format string
 
 // Event is a type of event that can trigger a notification.
@@ -256,6 +257,9 @@ func (c *Config) resolvePaths(dir string) {
 	c.Console.OpenID.ClientSecretFile, c.Console.Proxy.SecretFile = resolve(c.Console.OpenID.ClientSecretFile),
 		resolve(c.Console.Proxy.SecretFile)
 	c.Console.OpenID.CookieSecretFile = resolve(c.Console.OpenID.CookieSecretFile)
+	for kind, path := range c.Notify.Channels {
+		c.Notify.Channels[kind] = resolve(path)
+	}
 	for name, keys := range c.GrantIssuers {
 		c.GrantIssuers[name] = resolve(keys)
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"regexp"
@@ -75,6 +76,12 @@ func (c Config) validate() error {
 	check((n.URL+n.URLFile != "") == (n.SecretFile != "" || n.Chat()),
 		"notify needs url and secret_file, or for a chat, url_file and format")
 	check(n.URL == "" || n.URLFile == "", "notify has url and url_file; keep one")
+	check(len(n.Channels) == 0 || n.Chat(), "notify.channels needs a chat format; signed webhooks have one receiver")
+	for _, kind := range slices.Sorted(maps.Keys(n.Channels)) {
+		// The value isn't quoted, because a URL would be a secret.
+		check(n.Channels[kind] != "" && !strings.Contains(n.Channels[kind], "://"),
+			"notify.channels must give the kind %q the name of a file that contains its URL", kind)
+	}
 	err = desk.CheckRules(c.Rules(), math.MaxInt64) // only the store knows how long a grant can last
 	check(err == nil, "%v", err)
 	_, err = c.UserDirectory()

@@ -184,12 +184,12 @@ func enumValues(t reflect.Type) (values []string) {
 			values = append(values, string(r))
 		}
 	case reflect.TypeFor[Format]():
-		return []string{"json", "slack", "mattermost"}
+		return []string{"json", "slack", "mattermost", "teams"}
 	case reflect.TypeFor[Level]():
 		return []string{"debug", "info", "warn", "error"}
 	case reflect.TypeFor[Event]():
 		return []string{
-			driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled,
+			driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled, driver.EventFailed,
 			driver.EventRequestWaiting, driver.EventRequestAnswered,
 			driver.EventRequestExpiring, driver.EventRequestExpired,
 		}

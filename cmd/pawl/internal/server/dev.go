@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/jwtgrant"
 	"github.com/pawl-go/pawl/service"
@@ -45,7 +46,7 @@ func RunDev(ctx context.Context, s driver.Store, d Dev, ready func(url, token, s
 	}
 	for _, kind := range d.Ask {
 		// Fit the defaults of pawl run: its kind, and its timeout plus the time until SIGKILL.
-		if kind == "command.run" {
+		if kind == rules.CommandKind {
 			c.Kinds = map[string]config.Kind{kind: {CallTimeout: 10*time.Minute + 5*time.Second}}
 		}
 		c.Approvals = append(c.Approvals, config.Rule{Kind: kind})

@@ -101,6 +101,9 @@ func hashStartupFiles(c config.Config) map[string]fileHash {
 		"notify.secret_file": c.Notify.SecretFile,
 		"notify.url_file":    c.Notify.URLFile,
 	}
+	for kind, path := range c.Notify.Channels {
+		paths["notify.channels."+kind] = path
+	}
 	for name, kind := range c.Kinds {
 		paths["kinds."+name+".provider_file"] = kind.ProviderFile
 	}
