@@ -40,6 +40,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.withHistory()
 		case "/month":
 			s.withMonth()
+		case "/endings":
+			s.withEndings()
 		case "/unruly":
 			s.withSampleData().withHostileText()
 		default:
@@ -73,7 +75,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "history", "team", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")

@@ -93,9 +93,8 @@ func (c *chart) fill(subject string, times map[string][]time.Time, series []char
 	for _, s := range series {
 		counts := make([]int, len(c.Columns))
 		for _, at := range times[s.Key] {
-			next := sort.Search(len(c.Columns), func(i int) bool { return c.Columns[i].From.After(at) })
-			if next > 0 {
-				counts[next-1]++
+			if i := c.columnAt(at); i >= 0 {
+				counts[i]++
 			}
 		}
 		total := barSegment{chartSeries: s}
@@ -124,6 +123,11 @@ func (c *chart) fill(subject string, times map[string][]time.Time, series []char
 			}
 		}
 	}
+}
+
+// columnAt returns the index of the column that covers t, or -1 if t is before the first.
+func (c *chart) columnAt(t time.Time) int {
+	return sort.Search(len(c.Columns), func(i int) bool { return c.Columns[i].From.After(t) }) - 1
 }
 
 // A chartSeries is one color of a chart. Key selects its data and its style, and Name is its label.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
@@ -82,10 +83,10 @@ func serveRequest(v *pageContext) error {
 		v.Section = "inbox"
 		p.Remaining = v.countQueue()
 	}
-	// Never auto-refresh a page that has decision buttons: its content could change just before a click.
-	tone := r.State().Tone
-	v.Live = !v.Deciding && v.Reloadable() && tone != "done" && tone != "off" &&
-		r.Status != rules.RequestExpired && r.state != "failed"
+	// The content of a page with decision buttons must not change just before a click, so console.js replaces such a
+	// page only with one that has none.
+	hasEnded := slices.Contains([]string{"done", "off", "fail"}, r.State().Tone) || r.Status == rules.RequestExpired
+	v.Live = v.Reloadable() && !hasEnded
 	return v.render("request", "Request for approval", p)
 }
 

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"time"
+
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -17,7 +19,9 @@ type healthPage struct {
 	Approvals    access.Overview
 	Unstarted    []requestView
 	StartedCount int
-	Chart        chart // of the approvals, or else of the operations
+	Chart        chart         // of the approvals, or else of the operations
+	Median       time.Duration // time to a decision
+	Medians      medianChart
 }
 
 // OpenProblems returns the number of items that the page lists first.
@@ -72,12 +76,16 @@ func (p *healthPage) readApprovals(v *pageContext) (err error) {
 	if p.Approvals.Truncated {
 		p.Chart = newPeriodChart(p.Approvals.Since, p.Now, v.Zone)
 	}
-	var series []chartSeries
-	for _, name := range []string{access.AutoApproved, rules.RequestApproved, access.NeverRan, rules.RequestDenied} {
-		series = append(series, chartSeries{Key: name, Name: requestState(name).Word})
-	}
-	series = append(series, chartSeries{Key: rules.RequestExpired, Name: "expired undecided"})
-	p.Chart.fill("Requests", p.Approvals.Submitted, series)
+	p.Chart.fill("Requests", p.Approvals.Submitted, []chartSeries{
+		{Key: access.AutoApproved, Name: access.AutoApproved},
+		{Key: rules.RequestApproved, Name: rules.RequestApproved},
+		{Key: "failed", Name: "approved, failed"},
+		{Key: access.NeverRan, Name: requestState(access.NeverRan).Word},
+		{Key: rules.RequestDenied, Name: rules.RequestDenied},
+		{Key: rules.RequestExpired, Name: "expired undecided"},
+	})
+	p.Median = medianWait(p.Approvals.Decisions)
+	p.Medians = newMedianChart(p.Chart, p.Approvals.Decisions)
 	for _, r := range p.Approvals.OldestUnstarted {
 		p.Unstarted = append(p.Unstarted, requestView{Review: approvals.Review(r)})
 	}

@@ -286,8 +286,8 @@ func TestFailedApprovedActionIsInTheInboxAndHealth(t *testing.T) {
 	}
 	bob := s.signIn("bob")
 	bob.get("health").wantText(200, "2 approved actions failed in")
-	if got := bob.get("").findAll(`class="state ask">(failed)`); len(got) < 2 {
-		t.Errorf("the inbox has the amber labels %q", got)
+	if got := bob.get("").findAll(`class="state fail">(failed)`); len(got) < 2 {
+		t.Errorf("the inbox has the labels %q", got)
 	}
 	s.signIn("gil").get("").wantText(200, "!failed")
 	s.ask("alice", "retried/2", credit(), "")

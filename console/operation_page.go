@@ -19,6 +19,7 @@ type operationPage struct {
 	Timeline               timeline
 	Requester              namedUser
 	Outcome                string // the outcome that the resolution form records
+	Directory              string // where its requester ran pawl run, or ""
 }
 
 func (v *pageContext) readOperation() (operationPage, error) {
@@ -34,6 +35,24 @@ func (v *pageContext) redirectToOperation(p operationPage) error {
 	return v.redirect("operations/" + p.ID.String())
 }
 
+// serveOperationOrRequest sends a user who can't audit to the operation's request, if they can read it. A chat message
+// has one link for approvers and operators.
+func serveOperationOrRequest(v *pageContext) error {
+	denial := v.session.Require(access.Audit)
+	if denial == nil {
+		return serveOperation(v)
+	}
+	r, err := v.readRequest()
+	switch driver.ClassOf(err) {
+	case driver.ErrNotFound, driver.ErrInvalid, driver.ErrRefused:
+		return denial
+	}
+	if err != nil {
+		return err
+	}
+	return v.redirect("requests/" + r.OperationID)
+}
+
 func serveOperation(v *pageContext) error {
 	p, err := v.readOperation()
 	if err != nil {
@@ -47,6 +66,7 @@ func serveOperation(v *pageContext) error {
 	var names map[string]string
 	if r != nil && r.OperationID == p.ID.String() {
 		names = r.DisplayNames
+		p.Directory = r.Directory
 		if p.Caller.SameIdentity(r.Requester()) {
 			p.Requester = v.NameBeside(r.Review, r.For)
 		}
@@ -54,6 +74,21 @@ func serveOperation(v *pageContext) error {
 	p.Timeline = buildTimeline(p.OperationDetail, names, v.Zone)
 	v.Live = !p.Status.Settled() && v.Reloadable()
 	return v.render("operation", describeState(p.State).Headline, p)
+}
+
+// IsCommand reports whether pawl run performs the action, so that there is no provider to ask.
+func (p operationPage) IsCommand() bool {
+	_, hasCommand := findCommand(p.Intent.Kind, flattenDetails(p.Intent.Details))
+	return hasCommand || p.Intent.Kind == rules.CommandKind
+}
+
+// Display returns how the page presents the operation's state.
+func (p operationPage) Display() stateDisplay {
+	display := describeState(p.State)
+	if advice := commandAdvice(p.State); advice != "" && p.IsCommand() {
+		display.Advice = advice
+	}
+	return display
 }
 
 // Seen returns a snapshot of the state on which an operator bases a resolution. The form sends it back, so that
@@ -70,6 +105,13 @@ func serveResolutionForm(v *pageContext) error {
 	case err != nil:
 		return err
 	case p.Outcome == api.Succeeded && p.CanSucceed, p.Outcome == api.Failed && p.CanFail:
+		r, err := v.findRequest(p.ID.String())
+		if err != nil {
+			return err
+		}
+		if r != nil && r.OperationID == p.ID.String() {
+			p.Directory = r.Directory
+		}
 		v.Deciding = true
 		return v.render("resolution", "Record the outcome", p)
 	case v.Problem == "" || p.Operation.Status == p.Outcome && p.Operation.SettledBy == v.User():

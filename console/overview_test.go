@@ -43,8 +43,10 @@ func (s *site) withMonth() *site {
 			if kind < 19 {
 				s.answer("dana", name, kind < 17, "")
 			}
-			if kind < 17 {
+			if kind < 16 {
 				s.run("grant", name, intent, api.Succeeded)
+			} else if kind == 16 {
+				s.run("grant", name, intent, api.Failed)
 			}
 		}
 		s.clock.Advance(end.Sub(s.clock.Now()))

@@ -174,7 +174,7 @@ func TestPagesRequirePermissions(t *testing.T) {
 	s := newSite(t).withSampleData()
 	audrey, carol := s.signIn("audrey"), s.signIn("carol")
 	for _, address := range []string{
-		"operations", "operations.csv", "requests.csv", "operations/{lost}", "approvals",
+		"operations", "operations.csv", "requests.csv", "operations/{unused}", "approvals",
 		"admin-log", "admin-log.csv", "health",
 	} {
 		audrey.get(address).wantText(200, "!It happened")

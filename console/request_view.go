@@ -134,10 +134,6 @@ func requestState(status string) stateDisplay {
 		}
 	case "succeeded":
 		return stateDisplay{Word: status, Tone: "done", Headline: "The action happened"}
-	case "failed":
-		s := describeState(status)
-		s.Tone = "ask" // the action was approved, so it may still be owed
-		return s
 	}
 	return describeState(status)
 }

@@ -5,6 +5,7 @@ import (
 	"html"
 	"html/template"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -96,8 +97,16 @@ func (v *pageContext) RuleOf(r approvals.Review) string {
 }
 
 // splitSubject returns the start of the default summary, and the fields to list after it. The summary normally starts
-// with the kind. Many tools share one kind, so for a tool call it starts with the tool and its server.
+// with the kind. For a command, it starts with the command line. Many tools share one kind, so for a tool call it
+// starts with the tool and its server.
 func splitSubject(kind string, fields []field) (template.HTML, []field) {
+	if i, found := findCommand(kind, fields); found {
+		subject := "Run " + renderCommand(fields[i])
+		if kind != rules.CommandKind {
+			subject += " (" + renderText(kind) + ")"
+		}
+		return subject, slices.Delete(fields, i, i+1)
+	}
 	n := len(fields) - 2
 	if !strings.HasPrefix(kind, rules.ToolKindPrefix) || n < 0 || fields[n].Name != "server" ||
 		fields[n+1].Name != "tool" {
@@ -107,6 +116,30 @@ func splitSubject(kind string, fields []field) (template.HTML, []field) {
 		fields[i].Name = strings.TrimPrefix(fields[i].Name, "arguments.")
 	}
 	return template.HTML("Call " + renderInline(fields[n+1].Value) + " of " + renderInline(fields[n].Value)), fields[:n]
+}
+
+// findCommand returns the position of the field that pawl run reserves for its command, under any kind.
+func findCommand(kind string, fields []field) (_ int, found bool) {
+	i := slices.IndexFunc(fields, func(f field) bool { return f.Name == "command" && f.List != nil })
+	return i, i >= 0 && !rules.IsToolKind(kind)
+}
+
+// renderCommand returns the beginning of a command line. Each word is a box of its own, because a browser would
+// otherwise break a line after the hyphens of a flag.
+func renderCommand(f field) template.HTML {
+	line, lines := readable.FirstLine(f.Value)
+	if characters := []rune(line); len(characters) > maxListSummaryChars {
+		line = string(characters[:maxListSummaryChars-1]) + "…"
+	}
+	var words []string
+	for word := range strings.SplitSeq(line, " ") {
+		words = append(words, "<span>"+string(renderText(word))+"</span>")
+	}
+	command := `<code class="command">` + strings.Join(words, " ") + "</code>"
+	if lines > 1 {
+		command += ` <span class="snug">(` + formatNumber(lines) + " lines)</span>"
+	}
+	return template.HTML(command)
 }
 
 // A summary truncates values to these lengths. Commands get more room, because they often differ only near the end.

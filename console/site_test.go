@@ -102,7 +102,6 @@ func newSite(t *testing.T) *site {
 	s.console = must.Value(console.New(s.api, console.Options{URL: prefix, Tokens: true, Sentences: map[string]string{
 		"credit.create": "Credit {money(amount, currency)} to account {account}",
 		"card.refund":   "Refund {cents(amount, currency)} for order {order}",
-		"command.run":   "Run {command}",
 		"refund.create": "Refund {amount} {currency} to account {account}",
 		"payout.send":   "Pay {amount} {currency} to {account}",
 		"tool.call":     "Run {tool} on {server}",

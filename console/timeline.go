@@ -108,7 +108,7 @@ func describeEvent(e admin.Event) eventText {
 	case "succeeded":
 		return eventText{Text: "The outcome is succeeded", Tone: "done"}
 	case "failed":
-		return eventText{Text: "The outcome is failed", Tone: "end"}
+		return eventText{Text: "The outcome is failed", Tone: "fail"}
 	case "revoked":
 		return eventText{e.Source, "revoked the grant", e.Reason, "end"}
 	}

@@ -87,6 +87,9 @@ func (s *Session) Health(ctx context.Context) (health Health, err error) {
 	return health, err
 }
 
+// A Decision is one entry of Overview.Decisions.
+type Decision = desk.Decision
+
 // AutoApproved is the outcome, in an [Overview], of a request that needed no approver.
 const AutoApproved = desk.AutoApproved
 

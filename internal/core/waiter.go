@@ -37,7 +37,7 @@ type waiterSet struct {
 	startRules    map[string]StartRule        // by kind
 	missedKinds   map[string]bool             // see takeMissed
 	lastApproved  map[driver.OperationID]bool // the result of the last pollApproved
-	sinceRecovery wait.Stopwatch              // it outlives the poll loop, which stops between a lone worker's short polls
+	sinceRecovery wait.Stopwatch              // it outlives the poll loop, which stops between a worker's short polls
 }
 
 // A Waiter schedules one caller's reads of an approval request or operation. The caller alternates between reading the

@@ -282,7 +282,7 @@ func (d *Desk) fillNewestFirst(ctx context.Context, query listQuery, page *pageB
 				query.Answerable && !d.needsDecisionFrom(query.user, known) {
 				continue
 			}
-			superseded, err := d.isSuperseded(ctx, query.Query, known.Request)
+			superseded, err := d.isSuperseded(ctx, query.Query, known)
 			if err != nil {
 				return err
 			}

@@ -211,6 +211,15 @@ func (n Outbox) buildNotification(known driver.Known, audience Subscription) Not
 	return notice
 }
 
+// Describe returns the fields of a notification that identify a request: ID, Name, and Requester.
+func (n Outbox) Describe(req *driver.Request) Notification {
+	described := Notification{ID: req.ID, Name: req.Use.Name, Requester: req.For.Principal}
+	if log := rules.SinceSubmission(req.Log); len(log) > 0 {
+		described.Requester = n.nameOf(req, log[0])
+	}
+	return described
+}
+
 // nameOf returns the display name of an entry's author from the people list, or else from the identity provider, or
 // else the principal. Users can choose their name at an identity provider, so that name is truncated and followed by
 // the principal, to hinder impersonation.

@@ -25,17 +25,22 @@ const NeverRan = "never-ran"
 
 // An Overview summarizes how the requests of a period ended.
 type Overview struct {
-	// Submitted has the times of submission by outcome: approved, denied, expired, NeverRan, or AutoApproved.
+	// Submitted has the times of submission by outcome: approved, failed, denied, expired, NeverRan, or AutoApproved.
 	Submitted map[string][]time.Time
 	Since     time.Time
 	Truncated bool // Since is later than requested, because of the scan's limits or the retention period
 
-	Decided        int           // the requests that approvers approved or denied
-	MedianDecision time.Duration // from the submission to the final approval or the denial
+	Decisions []Decision // of the requests that approvers approved or denied
 
 	Unstarted       int      // the approved actions that can still start, of any age
 	MoreUnstarted   bool     // Unstarted is a lower bound
 	OldestUnstarted []Review // the first few, oldest first
+}
+
+// A Decision is how long a request waited, from its submission to the final approval or the denial.
+type Decision struct {
+	AskedAt time.Time
+	Waited  time.Duration
 }
 
 // Overview summarizes the requests that a user can read, and that were last submitted between since and now.
@@ -48,7 +53,6 @@ func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (O
 	if retained := now.Add(-d.identity.Timings.RetainOperations); retained.After(since) {
 		o.Since, o.Truncated = retained, true
 	}
-	var waits []time.Duration
 	truncatedAt, err := d.scanBounded(ctx, indexedPart(d.storeFilter(query)), o.Since, func(known driver.Known) {
 		if !d.canRead(query.user, known) {
 			return
@@ -58,7 +62,8 @@ func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (O
 			o.Submitted[outcome] = append(o.Submitted[outcome], known.Request.AskedAt)
 		}
 		if !decidedAt.IsZero() {
-			waits = append(waits, decidedAt.Sub(known.Request.AskedAt))
+			askedAt := known.Request.AskedAt
+			o.Decisions = append(o.Decisions, Decision{AskedAt: askedAt, Waited: decidedAt.Sub(askedAt)})
 		}
 	})
 	if err != nil {
@@ -66,11 +71,6 @@ func (d *Desk) Overview(ctx context.Context, user User, since, now time.Time) (O
 	}
 	if !truncatedAt.IsZero() {
 		o.Since, o.Truncated = ScannedSince(truncatedAt), true
-	}
-	o.Decided = len(waits)
-	if o.Decided > 0 {
-		slices.Sort(waits)
-		o.MedianDecision = (waits[(o.Decided-1)/2] + waits[o.Decided/2]) / 2
 	}
 	err = d.addUnstarted(ctx, query, &o)
 	return o, err
@@ -89,7 +89,7 @@ func outcomeOf(known driver.Known) (outcome string, decidedAt time.Time) {
 		return status, rules.LastEntry(req).At
 	case rules.NeverRan(known):
 		return NeverRan, decidedAt
-	case status == rules.RequestExpired:
+	case status == rules.RequestExpired || hasFailed(known):
 		return status, decidedAt
 	case req.ApprovedAt.IsZero():
 		return "", decidedAt

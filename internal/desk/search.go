@@ -24,6 +24,8 @@ type Query struct {
 	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
 	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
 	Unfulfilled bool
+	// Unreconciled adds to Unfulfilled the requests whose actions await manual reconciliation.
+	Unreconciled bool
 	// Scans is how many scans of 2,000 requests may run while the page is empty. With Unfulfilled or
 	// Approver, they continue until it is full. The default is one.
 	Scans int
@@ -62,6 +64,9 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 	if q.NeverRan && !rules.NeverRan(known) || q.Requester != "" && !d.matchesName(q.Requester, req, req.For) {
 		return false
 	}
+	if q.Unreconciled && awaitsReconciliation(known) {
+		return true
+	}
 	if q.Unfulfilled && !rules.NeverRan(known) {
 		return hasFailed(known) && q.covers(known.Operation.SettledAt)
 	}
@@ -77,6 +82,11 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 	return q.Since.IsZero() && q.Until.IsZero() ||
 		rules.WasStopped(known) && q.covers(known.Operation.SettledAt) ||
 		slices.ContainsFunc(rules.RequestLog(known), func(e driver.RequestEntry) bool { return q.covers(e.At) })
+}
+
+func awaitsReconciliation(known driver.Known) bool {
+	status := rules.RequestStatus(known)
+	return status == driver.NeedsReconciliation.String() || status == driver.Conflict.String()
 }
 
 func hasFailed(known driver.Known) bool { return rules.RequestStatus(known) == driver.Failed.String() }
@@ -116,11 +126,12 @@ func (d *Desk) matchesApproverName(name string, req *driver.Request, user driver
 		slices.ContainsFunc(words, func(word string) bool { return spelling.Alike(name, word) })
 }
 
-// isSuperseded reports whether q omits req because a later request for its action is open or was decided.
-func (d *Desk) isSuperseded(ctx context.Context, q Query, req *driver.Request) (bool, error) {
-	if !q.Unfulfilled {
+// isSuperseded reports whether q omits a request because a later one for its action is open or was decided.
+func (d *Desk) isSuperseded(ctx context.Context, q Query, known driver.Known) (bool, error) {
+	if !q.Unfulfilled || awaitsReconciliation(known) {
 		return false, nil
 	}
+	req := known.Request
 	next, err := d.find(ctx, rules.GrantOperationID(d.identity, req.For.Tenant, rules.NextID(req.Use.Name)))
 	if err != nil || next.Request == nil || next.Request.Intent != req.Intent {
 		return false, err

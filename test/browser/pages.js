@@ -92,6 +92,7 @@ test("a month of requests, and decisions that come too late", async t => {
   const wrong = [];
   for (const [name, button, text] of [["open-1", "Approve", "had already approved"], ["open-2", "Deny", "stop the request"]]) {
     await go(`requests/{${name}}`);
+    await page.getByRole("button", { name: "Pause updates" }).click();
     const headers = { Authorization: "Bearer carol" };
     const { seen } = await (await fetch(`${origin}/v1/approvals/${name}`, { headers })).json();
     await fetch(`${origin}/v1/answers`, { method: "POST", headers, body: JSON.stringify({ seen, approve: true }) });

@@ -10,7 +10,7 @@ for (const [size, limit] of [[2, 70], [4, 80]]) test(`${size} approvers need at 
   const press = (page, locator) => Promise.all([page.waitForEvent("load"), locator.press("Enter")]);
   const team = [];
   for (const token of ["bob", "carol", "dana", "erik"].slice(0, size)) {
-    const page = await newPage(t);
+    const page = await newPage(t, { javaScriptEnabled: false }); // no page learns of a colleague's decision
     await page.request.post(url("sign-in"), { form: { token } });
     await page.goto(url(""));
     await press(page, page.locator("td.what a").first());
