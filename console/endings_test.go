@@ -47,7 +47,7 @@ func TestOperationLinkLeadsAnApproverToTheRequest(t *testing.T) { // [S1]
 
 func TestApproversInboxHasActionsThatNeedReconciliation(t *testing.T) {
 	s := newSite(t).withEndings()
-	s.signIn("carol").get("").wantText(http.StatusOK, "2 approved actions may not have happened",
+	s.signIn("carol").get("").wantText(http.StatusOK, "2 approved actions failed or need reconciliation",
 		"needs reconciliation restart for alice")
 	s.signIn("audrey").get("").wantText(http.StatusOK, "1 approved action failed", "An operator must check")
 
