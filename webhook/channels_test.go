@@ -117,6 +117,24 @@ func TestChannels_EachHasItsOwnRateLimitAndSummaries(t *testing.T) { // [Q14]
 	})
 }
 
+func TestChannels_BusyOneDoesNotAnnounceADecidedRequest(t *testing.T) {
+	withChatFixture(t, func(m *chatFixture) {
+		busy := &channel{}
+		m.others = map[string]*channel{"refund": busy}
+		m.start(m.store)
+		for n := range maxBurst + 1 {
+			m.request("refund", n)
+			m.advanceClock(2 * time.Second)
+		}
+		busy.read()
+		m.deny(fmt.Sprint("refund-", maxBurst))
+		m.advanceClock(2 * time.Minute)
+		if posts := busy.read(); len(posts) != 1 || !strings.Contains(posts[0], "denied the request") {
+			m.Errorf("the channel got %q", posts)
+		}
+	})
+}
+
 func TestChannels_NewOneGetsOnlyItsOwnBacklog(t *testing.T) {
 	withChatFixture(t, func(m *chatFixture) {
 		m.request("refund", 1)

@@ -72,6 +72,9 @@ func (c *chatSender) sendBatch(ctx context.Context) (int, error) {
 	turnCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	ready, err := c.claimTurns(turnCtx)
+	for _, ch := range ready { // claim these again, because they may be outdated by now
+		err = errors.Join(err, postponeAll(turnCtx, ch.takeHeld(), channelRateLimited, 0))
+	}
 	if len(ready) > 0 {
 		messages, collectErr := c.collectMessages(turnCtx)
 		err = errors.Join(err, collectErr)
@@ -141,7 +144,7 @@ func (c *chatSender) collectMessages(ctx context.Context) ([]message, error) {
 	requests, requestsErr := drainMessages(func() ([]message, int, error) {
 		return c.claimRequestMessages(ctx, audience, collectBatchSize)
 	})
-	return append(operations, requests...), errors.Join(operationsErr, requestsErr)
+	return append(requests, operations...), errors.Join(operationsErr, requestsErr)
 }
 
 // addRequest adds the approval request of a message's operation, if it has one. After an error, the message still

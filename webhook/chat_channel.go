@@ -18,6 +18,8 @@ const (
 	// maxHoldTime is how long a claimed notification can wait for its channel's turn. It exceeds sustainedInterval, and
 	// leaves time to post the notification within its lease.
 	maxHoldTime = sendLease - 2*sendTimeout
+
+	channelRateLimited = "its channel is rate limited"
 )
 
 // A chatChannel is one sender's state for one incoming webhook.
@@ -71,7 +73,7 @@ func (ch *chatChannel) releaseLateMessages(ctx context.Context) error {
 	if len(ch.held) == 0 || nextTurnAt.Sub(ch.held[0].claimedAt) <= maxHoldTime {
 		return nil
 	}
-	return postponeAll(ctx, ch.takeHeld(), "its channel is rate limited", time.Until(nextTurnAt))
+	return postponeAll(ctx, ch.takeHeld(), channelRateLimited, time.Until(nextTurnAt))
 }
 
 func postponeAll(ctx context.Context, messages []message, problem string, delay time.Duration) error {

@@ -351,7 +351,7 @@ func TestChat_NewChannel(t *testing.T) {
 		m.deny(m.ask("during a restart"))
 		m.advanceClock(time.Minute)
 		stop = m.start(m.store, events...)
-		m.wantPosts(time.Minute, "has ended.*`bob` denied the request `during a restart`")
+		m.wantPosts(time.Minute, "`bob` denied the request `during a restart`.*has ended")
 
 		stop()
 		m.url += "-2"

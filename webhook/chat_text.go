@@ -133,13 +133,17 @@ func (l links) summary(messages []message, counts [numTopics]int) []paragraph {
 	if slices.ContainsFunc(messages, func(m message) bool { return m.request != nil }) {
 		addAction(listRequests, l.inbox)
 	}
-	needsAudit := func(m message) bool { return m.request == nil && (m.origin == nil || m.topic() != topicFailed) }
+	isFailedRequest := func(m message) bool { return m.origin != nil && m.topic() == topicFailed }
+	isUnreconciledRequest := func(m message) bool { return m.origin != nil && m.topic() == topicUnreconciled }
 	switch {
+	case slices.ContainsFunc(messages, isUnreconciledRequest): // approvers can't open the list of operations
+		addAction(listUnreconciled, l.inbox)
 	case counts[topicUnreconciled] > 0:
 		addAction(listUnreconciled, l.unreconciled)
-	case slices.ContainsFunc(messages, needsAudit):
+	case slices.ContainsFunc(messages, func(m message) bool { return m.request == nil && !isFailedRequest(m) }):
 		addAction(listOperations, l.operations)
-	case counts[topicFailed] > 0:
+	}
+	if slices.ContainsFunc(messages, isFailedRequest) {
 		addAction(listFailed, l.failed)
 	}
 	parts := []paragraph{head}
