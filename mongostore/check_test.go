@@ -93,8 +93,8 @@ func testSettingsMismatch(t *testing.T, uri string) { // [A1, P1]
 	n.IssuedAt = longer.now()
 	admit(t, s, n)
 
-	must.Succeed(t, runCommand(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "phases"), nil))
-	for _, want := range []int{1, 0} {
+	must.Succeed(t, runCommand(t.Context(), s.db, doc("dropIndexes", "pawl", "index", "*"), nil))
+	for _, want := range []int{len(indexes()), 0} {
 		if f, err := s.Check(t.Context()); err != nil || len(f.Warnings) != want {
 			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
 		}

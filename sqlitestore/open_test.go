@@ -2,6 +2,7 @@ package sqlitestore
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -99,6 +101,28 @@ func TestMustExist(t *testing.T) { // [A1]
 	created := openStore(t, path, nil, hooks{})
 	if openStore(t, path, o, hooks{}).Identity().StoreID != created.Identity().StoreID {
 		t.Error("the store is another one")
+	}
+}
+
+func TestMigrateBuildsEveryLostIndex(t *testing.T) {
+	path := newPath(t)
+	must.Succeed(t, Migrate(t.Context(), path, nil))
+	db := must.Value(sql.Open("sqlite", path))
+	defer db.Close()
+	listIndexes := func() (names string) {
+		const query = "SELECT group_concat(name ORDER BY name) FROM sqlite_schema WHERE sql LIKE 'CREATE INDEX%'"
+		must.Succeed(t, db.QueryRowContext(t.Context(), query).Scan(&names))
+		return names
+	}
+	want := listIndexes()
+	for name := range strings.SplitSeq(want, ",") {
+		must.Value(db.ExecContext(t.Context(), "DROP INDEX "+name))
+		_, err := Open(t.Context(), path, nil)
+		wantMisconfigured(t, "the index "+name+" is missing; run pawl migrate", err)
+	}
+	must.Succeed(t, Migrate(t.Context(), path, nil))
+	if got := listIndexes(); got != want {
+		t.Errorf("got the indexes %s, want %s", got, want)
 	}
 }
 
