@@ -24,5 +24,5 @@ func (s *Store) RaiseEpoch(ctx context.Context) (e driver.Epoch, err error) {
 		stmts = append(stmts, statement{sql: s.sql["mark_unsettled"], args: []any{driver.ManyStanding}})
 		return append(stmts, s.auditStatements(ctx, v, driver.NewAdminEntry(ctx, rules.AdminInvalidate))...)
 	})
-	return e, err
+	return e, explainLockTimeout(err)
 }

@@ -31,8 +31,9 @@ var errReadOnly = errors.New("the database is read-only, by default_transaction_
 func isNotPrimary(err error) bool { return errors.Is(err, errStandby) || errors.Is(err, errReadOnly) }
 
 const (
-	diskFullCode = "53100"
-	readOnlyCode = "25006"
+	diskFullCode        = "53100"
+	readOnlyCode        = "25006"
+	undefinedObjectCode = "42704"
 )
 
 // errUnreplicated is the error of a commit that succeeded on the primary, but may not have reached a standby.
@@ -73,6 +74,8 @@ func classifyError(err error, outageClass driver.Class) error {
 			Reason: "not_replicated",
 			Text:   "the wait for a standby was canceled, so a failover can lose the request; retry it",
 		}
+	case findServerChange(err) != nil:
+		return &driver.Error{Class: outageClass, Text: findServerChange(err).Error() + restartAdvice, Cause: err}
 	case errors.Is(err, errStatementLost):
 		return &driver.Error{
 			Class: outageClass,
@@ -133,6 +136,17 @@ func newOverloadedError(outageClass driver.Class, cause error) error {
 func isStatementCanceled(err error) bool {
 	server, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && server.Code == "57014"
+}
+
+// explainLockTimeout names the lock of lockOperations in the error of a transaction that timed out while it needed it.
+func explainLockTimeout(err error) error {
+	e, ok := err.(*driver.Error)
+	if !ok || e.Reason != "" || !isStatementCanceled(e) && !pgconn.Timeout(e) {
+		return err
+	}
+	const advice = "; this change needs a lock on the table operations, so let an index build, REINDEX, VACUUM, " +
+		"or long transaction on that table end first"
+	return &driver.Error{Class: e.Class, Text: e.Text + advice, Cause: e.Cause}
 }
 
 // mayBeConnectionLimit reports whether the server or a pooler rejected a new connection, so that the existing ones may

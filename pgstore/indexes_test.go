@@ -10,9 +10,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -167,4 +171,80 @@ func TestInvalidationDuringAnIndexBuildBlocksNoAdmission(t *testing.T) {
 	mustAdmit(t, s, keyedOp(s))
 	build.run(t, "ROLLBACK")
 	wantError(t, <-invalidated, "")
+}
+
+// secondaryIndexes returns the definitions of the store's valid indexes, except for primary keys.
+func (p *fixture) secondaryIndexes(t *testing.T) (definitions []string) {
+	p.query(t, &definitions, "SELECT ARRAY(SELECT pg_get_indexdef(indexrelid) FROM pg_index JOIN pg_class AS c "+
+		"ON c.oid = indrelid WHERE relnamespace = '@@'::regnamespace AND indisvalid AND NOT indisprimary ORDER BY 1)")
+	return definitions
+}
+
+func indexName(definition string) string { return strings.Fields(definition)[2] }
+
+func TestEveryLostIndexIsReportedAndBuilt(t *testing.T) {
+	repairs := map[string]func(t *testing.T, p *fixture){
+		"Migrate": func(t *testing.T, p *fixture) {
+			wantError(t, Migrate(t.Context(), p.dsn, &Options{Schema: p.schema}), "")
+		},
+		"the printed SQL": func(t *testing.T, p *fixture) { p.exec(t, Migration(p.schema)) },
+	}
+	for name, repair := range repairs {
+		for _, hasRule := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", rule ", hasRule), func(t *testing.T) {
+				p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
+				s := p.open(t, Options{})
+				if hasRule {
+					deskOn(t, s)
+				}
+				want := p.secondaryIndexes(t)
+				for _, definition := range want {
+					p.exec(t, "DROP INDEX @@."+indexName(definition))
+					wantText(t, must.Value(s.Check(t.Context())).Warnings, indexName(definition))
+				}
+				repair(t, p)
+				if got := p.secondaryIndexes(t); !slices.Equal(got, want) || warnsOfIndexes(t, s) {
+					t.Errorf("got the indexes %q, want %q", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestPrintedSQLLeavesABusyTableToItsComments(t *testing.T) {
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
+	deskOn(t, p.open(t, Options{}))
+	want := p.secondaryIndexes(t)
+	p.exec(t, "DROP INDEX @@.operations_newest, @@.unsettled_action")
+	writer := p.holdLock(t, "LOCK TABLE @@.operations IN ROW EXCLUSIVE MODE")
+	var warnings []string
+	config := mustParseDSN(t, p.dsn)
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Message) }
+	conn := must.Value(pgx.ConnectConfig(t.Context(), config))
+	defer conn.Close(t.Context())
+	must.Value(conn.Exec(t.Context(), Migration(p.schema)))
+	wantText(t, warnings, "the index operations_newest is missing")
+	wantText(t, warnings, "the index unsettled_action is missing")
+
+	writer.run(t, "COMMIT")
+	for line := range strings.Lines(Migration(p.schema)) {
+		if sql, ok := strings.CutPrefix(line, "--   CREATE INDEX CONCURRENTLY"); ok {
+			p.exec(t, "CREATE INDEX CONCURRENTLY"+sql)
+		}
+	}
+	if got := p.secondaryIndexes(t); !slices.Equal(got, want) {
+		t.Errorf("got the indexes %q, want %q", got, want)
+	}
+}
+
+func TestRuleThatWaitsForAnIndexBuildNamesTheLock(t *testing.T) {
+	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
+	s := p.open(t, longTimeout())
+	p.holdLock(t, "LOCK TABLE @@.operations IN SHARE UPDATE EXCLUSIVE MODE") // as REINDEX CONCURRENTLY does
+	guarded := make(chan error)
+	go func() { guarded <- s.Guard(t.Context(), []string{"refund"}) }()
+	// A timeout has the same SQLSTATE.
+	p.await(t, "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "+
+		"WHERE datname = current_database() AND wait_event_type = 'Lock'")
+	wantError(t, <-guarded, driver.ErrUnavailable, "a lock on the table operations", "REINDEX")
 }

@@ -23,20 +23,22 @@ func baseTables() []string { return []string{"meta", "operations", "grants", "en
 // Comments at its end list the privileges that an instance needs. After you run the SQL, [Migrate] creates the
 // store in those tables, and needs no privilege to create tables.
 //
-// In an existing store, the SQL only adds the missing tables of optional features. Instances can keep running.
+// In an existing store, the SQL only adds the missing tables of optional features, and the missing indexes of tables of
+// up to 16 MB. Instances can keep running. For a larger table, it raises a warning, and its comments have the
+// statements that build indexes without blocking writes.
 func Migration(schema string) string {
 	return withSchema(schema, "-- The tables of one store. Run this as their owner. After an upgrade, run it again; "+
 		"instances can keep running.\n"+
-		"BEGIN READ WRITE;\n"+migrationSQL(capabilities())+`
+		"BEGIN READ WRITE;\n"+migrationSQL(capabilities())+repairIndexesSQL()+`
 COMMIT;
 
 -- If your application connects as another role, such as app, grant it these privileges, and again after tables are added:
 --   GRANT USAGE ON SCHEMA pawl TO app;
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA pawl TO app;
 
--- A store that has approval rules also needs these indexes. pawl migrate builds the missing ones, as the owner of the tables.
+-- pawl migrate builds missing indexes without blocking writes, as the owner of the tables.
 -- To build them yourself, run each statement outside a transaction. If one is interrupted, drop its index, and run it again.
-`+indexComments())
+`+indexComments(1)+"-- A store that has approval rules also needs these:\n"+indexComments(approvalsVersion))
 }
 
 // Each block returns early if its tables exist, because even CREATE INDEX IF NOT EXISTS would block all writes.

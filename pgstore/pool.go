@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -187,8 +188,9 @@ const connectionLimitBackoff = 5 * time.Second
 
 // acquireFromPool takes one of s.poolSlots, and then a connection from source.
 //
-// If the server allows no more connections, but the pool already has some, the slot stays taken for a while. The number
-// of usable slots then matches the pool's real size, so calls queue for the existing connections as usual.
+// If the server allows no more connections, or new ones lead to a pooler, but the pool already has some, the slot stays
+// taken for a while. The number of usable slots then matches the pool's real size, so calls queue for the existing
+// connections as usual.
 func acquireFromPool[C any](
 	ctx context.Context, s *Store, urgent bool, source func(context.Context) (C, error),
 ) (none C, _ error) {
@@ -200,11 +202,15 @@ func acquireFromPool[C any](
 		if err == nil {
 			return conn, nil
 		}
-		if !mayBeConnectionLimit(err) || s.pool.Stat().TotalConns() == 0 {
+		isNewPooler := errors.Is(err, errNewPooler)
+		if !isNewPooler && !mayBeConnectionLimit(err) || s.pool.Stat().TotalConns() == 0 {
 			s.poolSlots.release()
 			return none, err
 		}
 		time.AfterFunc(connectionLimitBackoff, s.poolSlots.release)
+		if isNewPooler {
+			continue
+		}
 		s.connectionLimitWarning.Do(func() {
 			s.options.Logger.WarnContext(ctx, "PostgreSQL or its pooler rejected another connection, "+
 				"so calls wait for the existing ones; "+

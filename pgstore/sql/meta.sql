@@ -86,10 +86,13 @@ RETURNING m.version
 -- name: building_index
 -- Determines whether another session is building or dropping an index of the store. Autovacuum takes the same
 -- table lock, but is ignored: it has no role, and yields the lock automatically.
+--
+-- $1 names of tables
 SELECT EXISTS (
        SELECT FROM pg_locks AS l JOIN pg_stat_activity AS a ON a.pid = l.pid
         WHERE l.mode = 'ShareUpdateExclusiveLock' AND l.granted AND a.usesysid IS NOT NULL AND a.datname = current_database()
-          AND l.relation IN (to_regclass('pawl.operations'), to_regclass('pawl.requests')))
+          AND l.relation = ANY (ARRAY(SELECT t.oid FROM pg_class AS t
+                                       WHERE t.relnamespace = to_regnamespace('pawl') AND t.relname = ANY ($1::text[]))))
 
 -- name: await_index_build
 -- Waits for a concurrent index build, without blocking admissions. If "lock_operations" waited for the build

@@ -1,0 +1,92 @@
+package pgstore
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// This file detects that the connection string no longer leads to the server that Open examined.
+
+// The changes that an open store can't adapt to, because Open builds its statements for one kind of server.
+var (
+	errNewPooler   = errors.New("the store's address now leads to a connection pooler")
+	errOlderServer = errors.New("the store's address now leads to a version of PostgreSQL before 17")
+)
+
+const restartAdvice = "; restart this instance, so that it adapts"
+
+// pooledKey is the key in a connection's CustomData that is true if the connection goes through a pooler.
+const pooledKey = "pawl: pooled"
+
+// mayBePooled reports whether other clients may share the connection's session.
+func mayBePooled(conn *pgconn.PgConn) bool { return conn.CustomData()[pooledKey] != false }
+
+// findServerChange returns errNewPooler or errOlderServer if that change caused err, and otherwise nil.
+//
+// A pooler keeps its clients connected while its server changes, so only a statement can reveal the older version.
+func findServerChange(err error) error {
+	server, ok := errors.AsType[*pgconn.PgError](err)
+	switch {
+	case ok && server.Code == undefinedObjectCode && strings.Contains(server.Message, "transaction_timeout"):
+		return errOlderServer
+	case errors.Is(err, errNewPooler):
+		return errNewPooler
+	}
+	return nil
+}
+
+// logServerChange logs a change, unless it was the last one to be logged.
+func (s *Store) logServerChange(ctx context.Context, change error) {
+	if last := s.loggedChange.Swap(&change); last == nil || *last != change {
+		s.options.Logger.ErrorContext(ctx, change.Error()+restartAdvice, "realm", s.identity.Realm)
+	}
+}
+
+// watchForOlderServer makes the connections log errOlderServer.
+func (s *Store) watchForOlderServer(c *pgx.ConnConfig) {
+	if s.server.version < 170000 {
+		return
+	}
+	next := c.OnPgError
+	c.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) bool {
+		if change := findServerChange(e); change != nil {
+			s.logServerChange(context.Background(), change)
+		}
+		return next(conn, e)
+	}
+}
+
+const newTimelineWarning = "PostgreSQL is on another timeline, as after a failover or a restore; " +
+	"if it lost any commit, actions that have run can run again; " +
+	"unless this was a clean switchover, stop all instances, and follow \"Restore a backup\" in " +
+	"docs/operating/backup-and-restore.md"
+
+// readTimeline returns the ID of the server's timeline, which each promotion changes. It returns "" if the role or the
+// service doesn't reveal it. conn must not be in a transaction.
+func readTimeline(ctx context.Context, conn *pgconn.PgConn) string {
+	// The control file has the old timeline until the first checkpoint after a promotion has finished.
+	const sql = "SELECT pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)"
+	results, err := conn.Exec(ctx, sql).ReadAll()
+	if err != nil || len(results) == 0 || len(results[0].Rows) == 0 {
+		return ""
+	}
+	return string(results[0].Rows[0][0])
+}
+
+// checkTimeline logs a warning once for each failover that the store's guarantee doesn't cover. It rejects nothing,
+// because a clean switchover looks the same.
+func (s *Store) checkTimeline(ctx context.Context, conn *pgconn.PgConn) {
+	last := s.timeline.Load()
+	if s.replicated || *last == "" {
+		return
+	}
+	current := readTimeline(ctx, conn)
+	if current != "" && current != *last && s.timeline.CompareAndSwap(last, &current) {
+		s.options.Logger.WarnContext(ctx, newTimelineWarning,
+			"realm", s.identity.Realm, "timeline_before", *last, "timeline", current)
+	}
+}
