@@ -144,9 +144,9 @@ func explainLockTimeout(err error) error {
 	if !ok || e.Reason != "" || !isStatementCanceled(e) && !pgconn.Timeout(e) {
 		return err
 	}
-	const advice = "; this change needs a lock on the table operations, so let an index build, REINDEX, VACUUM, " +
-		"or long transaction on that table end first"
-	return &driver.Error{Class: e.Class, Text: e.Text + advice, Cause: e.Cause}
+	const advice = "; this change needs a lock on the table operations; " +
+		"retry after any index build, REINDEX, VACUUM, or long transaction on that table has ended"
+	return &driver.Error{Class: e.Class, Text: strings.Replace(e.Text, "; retry it", "", 1) + advice, Cause: e.Cause}
 }
 
 // mayBeConnectionLimit reports whether the server or a pooler rejected a new connection, so that the existing ones may

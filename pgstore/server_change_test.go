@@ -80,8 +80,8 @@ func TestNewPoolersSessionsAreLeftUnchanged(t *testing.T) { // [A14]
 			readSettings := func() (all string) {
 				conn := must.Value(pgx.Connect(t.Context(), pooler))
 				defer conn.Close(t.Context())
-				const sql = "SELECT string_agg(name || '=' || setting, ' ') FROM pg_settings WHERE source = 'session' " +
-					"AND name <> 'application_name'"
+				const sql = "SELECT string_agg(name || '=' || setting, ' ') FROM pg_settings " +
+					"WHERE source = 'session' AND name <> 'application_name'"
 				return string(must.Value(conn.PgConn().Exec(t.Context(), sql).ReadAll())[0].Rows[0][0])
 			}
 			afterConnect := func(ctx context.Context, conn *pgx.Conn) error {
@@ -200,8 +200,8 @@ func TestEnabledSubscriptionIsAWarning(t *testing.T) { // [A1]
 	copied := p.copyTo(t, target, false)
 	p.exec(t, "CREATE PUBLICATION store FOR TABLES IN SCHEMA @@")
 	config := mustParseDSN(t, p.dsn)
-	copied.exec(t, fmt.Sprintf("CREATE SUBSCRIPTION store CONNECTION 'host=%s user=postgres dbname=%s' PUBLICATION store",
-		config.Host, config.Database))
+	connection := fmt.Sprintf("host=%s user=postgres dbname=%s", config.Host, config.Database)
+	copied.exec(t, "CREATE SUBSCRIPTION store CONNECTION '"+connection+"' PUBLICATION store")
 	copied.await(t, "SELECT count(*) FROM @@.meta")
 	role := target.Role(t)
 	copied.exec(t, "GRANT USAGE ON SCHEMA @@ TO "+role+"; GRANT ALL ON ALL TABLES IN SCHEMA @@ TO "+role)
