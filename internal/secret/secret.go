@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/internal/spelling"
@@ -31,17 +32,21 @@ var (
 	emailAddress = regexp.MustCompile(`^[<(]?[\pL\pN._+'-]+@[\pL\pN-]+(\.[\pL\pN-]+)+[>):,]?$`)
 )
 
-// ReadList reads a file of whitespace-separated secrets. A short word that starts with # begins a comment, unless it is
-// the file's only word. ReadList returns an error if the file contains no secret.
+// ReadList reads a file of whitespace-separated secrets. A word that starts with # begins a comment if it has no letter
+// or digit, or if it is short and isn't the file's only word. ReadList returns an error if the file contains no secret.
 func ReadList(path string) (list List, err error) {
 	text, err := readFile(path)
 	if err != nil {
 		return list, fmt.Errorf("a secret can't be read: %w", err)
 	}
 	hasSeveralWords := len(strings.Fields(stripBOMs(text))) > 1
+	beginsComment := func(word string) bool {
+		word = strings.TrimPrefix(word, bom)
+		return strings.HasPrefix(word, "#") && (!hasLetterOrDigit(word) || hasSeveralWords && len(word) < shortWord)
+	}
 	for i, line := range lineBreak.Split(text, -1) {
 		words := slices.DeleteFunc(strings.Fields(line), func(word string) bool { return word == bom })
-		if comment := slices.IndexFunc(words, beginsComment); comment >= 0 && hasSeveralWords {
+		if comment := slices.IndexFunc(words, beginsComment); comment >= 0 {
 			words = words[:comment]
 		}
 		list.addLine(fmt.Sprintf("line %d of %s", i+1, path), words)
@@ -58,9 +63,8 @@ func ReadList(path string) (list List, err error) {
 	return list, nil
 }
 
-func beginsComment(word string) bool {
-	word = strings.TrimPrefix(word, bom)
-	return strings.HasPrefix(word, "#") && len(word) < shortWord
+func hasLetterOrDigit(word string) bool {
+	return strings.ContainsFunc(word, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 }
 
 // addLine adds a line's words. location identifies the line in messages, which never quote it.
@@ -74,6 +78,10 @@ func (l *List) addLine(location string, words []string) {
 		if strings.HasPrefix(plain, "#") {
 			l.Warnings = append(l.Warnings,
 				location+" has a valid secret that starts with #; to make it a comment, add a space after the #")
+		}
+		if !hasLetterOrDigit(plain) {
+			l.Warnings = append(l.Warnings,
+				location+" has a valid secret without a letter or digit; if it is a separator, delete it")
 		}
 		if l.StrayWord == nil && len(words) > 1 && (len(plain) < shortWord || emailAddress.MatchString(plain)) {
 			l.StrayWord = fmt.Errorf("%s has several words, and each would be a valid secret; "+

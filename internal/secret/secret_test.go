@@ -128,3 +128,35 @@ func TestPEMIsReadOrFormatProblemIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPartOfABoxedCommentIsASecret(t *testing.T) {
+	const value = "8f14e45fceea167a5a36dedd4bea2543"
+	path := filepath.Join(t.TempDir(), "file")
+	for _, filler := range []string{"#", "-", "=", "*", "~", "/", "-=", ".:", "─", "═"} {
+		for _, width := range []int{0, 1, shortWord - 2, shortWord - 1, 40, 200} {
+			banner := "#" + strings.Repeat(filler, width)
+			write(t, path, []byte(bom+banner+"\n"+banner+" Managed by Ansible #\n"+banner+"\n"+value+" "+banner+"\n"))
+			list, err := ReadList(path)
+			if err != nil || strings.Join(list.Secrets, " ") != value || list.Warnings != nil {
+				t.Errorf("with %s, got %+v and the error %v", banner, list, err)
+			}
+			write(t, path, []byte(banner))
+			if list, err := ReadList(path); err == nil {
+				t.Errorf("a file with only %s has the secrets %q", banner, list.Secrets)
+			}
+		}
+	}
+	for _, kept := range []string{"#" + value, "#a1", "#ééééééééééééééééé"} {
+		write(t, path, []byte(kept))
+		if list, err := ReadList(path); err != nil || list.Secrets[0] != kept {
+			t.Errorf("for %s, got %+v and the error %v", kept, list, err)
+		}
+	}
+	for _, separator := range []string{"---", "...", strings.Repeat("=", 40)} {
+		write(t, path, []byte(separator+"\n"+value))
+		list, _ := ReadList(path)
+		if warnings := strings.Join(list.Warnings, "\n"); !strings.Contains(warnings, "without a letter or digit") {
+			t.Errorf("for %s, the warnings are %q", separator, warnings)
+		}
+	}
+}
