@@ -34,27 +34,27 @@ const defaultListen = "127.0.0.1:7295"
 
 // Config is the complete server configuration. Each field's help tag documents it.
 type Config struct {
-	Store             string `yaml:"store,omitempty" help:"The store URL, without a password: sqlite:PATH, postgres://USER@HOST/DATABASE, or mongodb://USER@HOST/DATABASE."`
-	StorePasswordFile string `yaml:"store_password_file,omitempty" help:"The file containing the PostgreSQL or MongoDB password."`
+	Store             string `yaml:"store,omitempty" empty:"ok" help:"The store URL, without a password: sqlite:PATH, postgres://USER@HOST/DATABASE, or mongodb://USER@HOST/DATABASE."`
+	StorePasswordFile string `yaml:"store_password_file,omitempty" empty:"ok" help:"The file containing the PostgreSQL or MongoDB password."`
 	Schema            string `yaml:"schema,omitempty" help:"The store's PostgreSQL schema or MongoDB collection. The default is pawl."`
 
 	StrictNames bool `yaml:"strict_names,omitempty" help:"Reject new idempotency keys and grant IDs that start or end with an invisible character or aren't normalized to Unicode NFC. Recommended. The default is false."`
 	StrictKinds bool `yaml:"strict_kinds,omitempty" help:"Reject kinds that aren't listed in kinds or approvals, so that a misspelled kind can't bypass its approval rule. Recommended. The default is false."`
 
-	Listen         string `yaml:"listen" help:"The address of the HTTP API. The default is 127.0.0.1:7295."`
+	Listen         string `yaml:"listen" empty:"ok" help:"The address of the HTTP API. The default is 127.0.0.1:7295."`
 	TLSCertificate string `yaml:"tls_certificate,omitempty" reload:"yes" help:"The PEM file containing the server's certificate chain."`
 	TLSKey         string `yaml:"tls_key,omitempty" reload:"yes" help:"The PEM file containing the certificate's private key."`
 	TLSClientCA    string `yaml:"tls_client_ca,omitempty" reload:"yes" help:"The CA file for mutual TLS. Every client then needs both a certificate and a token."`
 	PlainHTTP      bool   `yaml:"plain_http,omitempty" help:"Accept connections from other hosts without TLS, for use behind a proxy that terminates TLS. The default is false."`
 
-	MonitoringListen string `yaml:"monitoring_listen,omitempty" help:"The address that serves /metrics, /healthz, and /readyz, without TLS or authentication. By default, metrics are disabled."`
-	LogLevel         Level  `yaml:"log_level" reload:"yes" help:"The minimum log level. The default is info."`
+	MonitoringListen string `yaml:"monitoring_listen,omitempty" empty:"ok" help:"The address that serves /metrics, /healthz, and /readyz, without TLS or authentication. By default, metrics are disabled."`
+	LogLevel         Level  `yaml:"log_level" empty:"ok" reload:"yes" help:"The minimum log level. The default is info."`
 
 	ShutdownDelay   time.Duration `yaml:"shutdown_delay" help:"How long a stopping server keeps accepting requests while /readyz fails, so that proxies can reroute traffic. The default is 5s."`
 	ShutdownTimeout time.Duration `yaml:"shutdown_timeout" help:"How long a stopping server then waits for in-flight requests. The default is 20s."`
 
-	SigningKeys  string            `yaml:"signing_keys,omitempty" help:"The key file for signing grants, created by pawl keys create. Without it, Pawl doesn't sign grants."`
-	GrantIssuers map[string]string `yaml:"grant_issuers,omitempty" help:"Other services whose signed grants Pawl accepts. Maps each issuer's name to the HTTPS URL or file of its public keys."`
+	SigningKeys  string            `yaml:"signing_keys,omitempty" empty:"ok" help:"The key file for signing grants, created by pawl keys create. Without it, Pawl doesn't sign grants."`
+	GrantIssuers map[string]string `yaml:"grant_issuers,omitempty" empty:"ok" help:"Other services whose signed grants Pawl accepts. Maps each issuer's name to the HTTPS URL or file of its public keys."`
 
 	Credentials       map[string]Credential       `yaml:"credentials,omitempty" reload:"yes" help:"Services and users that have their own bearer token, by name."`
 	IdentityProviders map[string]IdentityProvider `yaml:"identity_providers,omitempty" reload:"yes" help:"Identity providers whose tokens Pawl accepts, keyed by token issuer."`
@@ -83,7 +83,7 @@ type Level string
 
 // Credential defines the bearer tokens, identity, and permissions of one service or user.
 type Credential struct {
-	TokenFile   string          `yaml:"token_file,omitempty" help:"The file containing the token. During rotation, it can contain both tokens, one per line."`
+	TokenFile   string          `yaml:"token_file,omitempty" empty:"ok" help:"The file containing the token. During rotation, it can contain both tokens, one per line."`
 	TokenHashes []Hash          `yaml:"token_hashes,omitempty" help:"Hexadecimal SHA-256 hashes of tokens, as an alternative to token_file."`
 	Rights      []service.Right `yaml:"rights" help:"The credential's permissions."`
 
@@ -170,15 +170,15 @@ type Webhook struct {
 
 // Notify configures outgoing notifications and their receiver.
 type Notify struct {
-	URL            string            `yaml:"url,omitempty" help:"The URL that receives notifications. It must be the same on all servers."`
-	URLFile        string            `yaml:"url_file,omitempty" help:"The file containing the URL, as an alternative to url. Use it for chat URLs, which are secret."`
-	Channels       map[string]string `yaml:"channels,omitempty" help:"The URL files of other channels of the chat, by kind. Other kinds use url_file."`
-	Format         Format            `yaml:"format,omitempty" help:"Use json for applications. The slack, mattermost, and teams formats send a chat message, and need no secret_file. The default is json."`
-	Link           string            `yaml:"link,omitempty" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
+	URL            string            `yaml:"url,omitempty" empty:"ok" help:"The URL that receives notifications. It must be the same on all servers."`
+	URLFile        string            `yaml:"url_file,omitempty" empty:"ok" help:"The file containing the URL, as an alternative to url. Use it for chat URLs, which are secret."`
+	Channels       map[string]string `yaml:"channels,omitempty" empty:"ok" help:"The URL files of other channels of the chat, by kind. Other kinds use url_file."`
+	Format         Format            `yaml:"format,omitempty" empty:"ok" help:"Use json for applications. The slack, mattermost, and teams formats send a chat message, and need no secret_file. The default is json."`
+	Link           string            `yaml:"link,omitempty" empty:"ok" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
 	SecretFile     string            `yaml:"secret_file,omitempty" help:"The file containing the Standard Webhooks signing secret. During rotation, it can contain both secrets, one per line."`
 	Events         []Event           `yaml:"events,omitempty" help:"The events to send. The default omits failed, and also request_expiring for the json format, or settled for chat formats."`
 	AllowAddresses []string          `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. A receiver at any other address must be public, and use HTTPS."`
-	Proxy          string            `yaml:"proxy,omitempty" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
+	Proxy          string            `yaml:"proxy,omitempty" empty:"ok" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
 }
 
 // Chat reports whether notifications are formatted as chat messages.

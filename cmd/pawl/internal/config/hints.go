@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"reflect"
 	"regexp"
 	"strings"
 	"unicode"
@@ -68,6 +69,26 @@ func syntaxHintFor(line string) string {
 func (c *Config) warnOfStrayCharacter(n *yaml.Node, name string) {
 	if stray := spelling.StrayChar(n.Value); stray != "" {
 		c.warnings = append(c.warnings, linePrefix(n.Line)+name+" has "+stray+", which counts as a part of it")
+	}
+}
+
+// warnOfEmptyValue warns if a field, or an entry of a field that is a map, is an empty string. A template writes that
+// for an unset variable, and it silently removes most restrictions. The tag empty:"ok" exempts a field.
+func (c *Config) warnOfEmptyValue(n *yaml.Node, field reflect.StructField) {
+	warn := func(n *yaml.Node, name string) {
+		if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && n.Value == "" {
+			c.warnings = append(c.warnings, linePrefix(n.Line)+name+
+				" is empty, so any restriction that it should add doesn't apply; write a value, or delete the key")
+		}
+	}
+	switch {
+	case field.Tag.Get("empty") == "ok":
+	case field.Type.Kind() == reflect.String:
+		warn(n, keyOf(field))
+	case field.Type == reflect.TypeFor[map[string]string]() && n.Kind == yaml.MappingNode:
+		for i := 0; i < len(n.Content); i += 2 {
+			warn(n.Content[i+1], keyOf(field)+"."+n.Content[i].Value)
+		}
 	}
 }
 

@@ -149,3 +149,29 @@ func TestErrorNamesAMergeKey(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyValueThatCanLoosenACheckIsAWarning(t *testing.T) {
+	const base = "store: sqlite:pawl.db\ncredentials: {app: {token_file: token, principal: ann, rights: [execute]}}\n"
+	for text, key := range map[string]string{
+		`approvals: [{kind: a.b, free: true, up_to: ""}]`:                     "up_to",
+		`approvals: [{kind: a.b, role: ''}]`:                                  "role",
+		`approvals: [{kind: a.b, up_to: 5 USD, amount: ""}]`:                  "amount",
+		`people_domain: ""`:                                                   "people_domain",
+		`tls_client_ca: ""`:                                                   "tls_client_ca",
+		`kinds: {a.b: {provider_file: ""}}`:                                   "provider_file",
+		`people: {ann: {tenant: ""}}`:                                         "tenant",
+		`identity_providers: {i: {audience: a, keys: k, tenant: ""}}`:         "tenant",
+		`identity_providers: {i: {audience: a, keys: k, generation: ""}}`:     "generation",
+		`console: {url: /console/, proxy: {tenant_header: ""}}`:               "tenant_header",
+		`webhooks: {bank: {secret_file: s, kind: a.b, for: {principal: ""}}}`: "for.principal",
+		`people: {ann: {display_name: ""}}`:                                   "",
+		`monitoring_listen: ""`:                                               "",
+		`notify: {url: "", link: "", proxy: ""}`:                              "",
+		`identity_providers: {i: {audience: a, keys: k, issuers: [""]}}`:      "",
+	} {
+		got := diagnostics(Load(write(t, base+text), nil))
+		if strings.Contains(got, key+" is empty") != (key != "") {
+			t.Errorf("%s: got %q, want a warning about %q", text, got, key)
+		}
+	}
+}

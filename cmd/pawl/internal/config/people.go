@@ -14,7 +14,7 @@ import (
 
 // Person describes one requester or approver. See package approvals.
 type Person struct {
-	DisplayName       string   `yaml:"display_name,omitempty" help:"The name to display. The default is the entry's name."`
+	DisplayName       string   `yaml:"display_name,omitempty" empty:"ok" help:"The name to display. The default is the entry's name."`
 	OtherNames        []string `yaml:"other_names,omitempty" help:"Aliases that the user requests approval or signs in with, such as an email address or a sub claim."`
 	Tenant            string   `yaml:"tenant,omitempty" help:"The user's own tenant. By default, there is none."`
 	IdentityProviders []string `yaml:"identity_providers,omitempty" help:"Apply the user's roles only at these identity providers. The default is all."`

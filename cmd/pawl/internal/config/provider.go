@@ -18,15 +18,15 @@ import (
 type ProviderFile struct {
 	Host        string            `yaml:"host"`
 	PlainHTTP   bool              `yaml:"plain_http"`
-	SecretFiles map[string]string `yaml:"secret_files"`
+	SecretFiles map[string]string `yaml:"secret_files" empty:"ok"`
 	OAuth       ProviderOAuth     `yaml:"oauth"`
-	Headers     map[string]string `yaml:"headers"` // sent with the call, the check, and the lookups
+	Headers     map[string]string `yaml:"headers" empty:"ok"` // sent with the call, the check, and the lookups
 	CallTimeout time.Duration     `yaml:"call_timeout"`
 	Provider    Provider          `yaml:"provider"`
 	Example     JSON              `yaml:"example"`
 	Optional    []string          `yaml:"optional"`
 	CodeAt      []string          `yaml:"code_at"`
-	ErrorAt     string            `yaml:"error_at"`
+	ErrorAt     string            `yaml:"error_at" empty:"ok"`
 	TryLater    ProviderTryLater  `yaml:"try_later"`
 	Check       ProviderCheck     `yaml:"check"`
 	Request     ProviderRequest   `yaml:"request"`
@@ -37,12 +37,12 @@ type ProviderFile struct {
 
 // ProviderOAuth configures the OAuth 2.0 client credentials flow.
 type ProviderOAuth struct {
-	TokenURL         string            `yaml:"token_url"` // a URL, or a path on the file's host
-	ClientID         string            `yaml:"client_id"`
-	ClientSecretFile string            `yaml:"client_secret_file"`
+	TokenURL         string            `yaml:"token_url" empty:"ok"` // a URL, or a path on the file's host
+	ClientID         string            `yaml:"client_id" empty:"ok"`
+	ClientSecretFile string            `yaml:"client_secret_file" empty:"ok"`
 	SecretInForm     bool              `yaml:"secret_in_form"`
 	Scopes           []string          `yaml:"scopes"`
-	Form             map[string]string `yaml:"form"`
+	Form             map[string]string `yaml:"form" empty:"ok"`
 }
 
 // ProviderTryLater lists the responses that mean a call had no effect and can be retried.
@@ -63,17 +63,17 @@ type ProviderCheck struct {
 // Endpoint has the keys that all requests to a provider share.
 type Endpoint struct {
 	Path     string            `yaml:"path"`
-	Query    map[string]string `yaml:"query"`
-	Headers  map[string]string `yaml:"headers"`
+	Query    map[string]string `yaml:"query" empty:"ok"`
+	Headers  map[string]string `yaml:"headers" empty:"ok"`
 	RecordAt string            `yaml:"record_at"` // the field path of the record in the response
 }
 
 // ProviderRequest is the call that performs the action. Succeeded, Pending, and Refused list HTTP status codes.
 type ProviderRequest struct {
 	Endpoint  `yaml:",inline"`
-	Method    string            `yaml:"method"`
+	Method    string            `yaml:"method" empty:"ok"`
 	JSON      JSON              `yaml:"json"`
-	Form      map[string]string `yaml:"form"`
+	Form      map[string]string `yaml:"form" empty:"ok"`
 	Succeeded []uint            `yaml:"succeeded"`
 	Pending   []uint            `yaml:"pending"`
 	Refused   []uint            `yaml:"refused"`
@@ -97,7 +97,7 @@ type ProviderRecord struct {
 	Succeeded   []string          `yaml:"succeeded"`
 	Pending     []string          `yaml:"pending"`
 	Failed      []string          `yaml:"failed"`
-	Code        string            `yaml:"code"`
+	Code        string            `yaml:"code" empty:"ok"`
 	CreatedAt   string            `yaml:"created_at"`
 	OperationID string            `yaml:"operation_id"`
 	Details     map[string]string `yaml:"details"`
