@@ -17,15 +17,18 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 func kindsOfLanguageTests() map[string]kindConfig {
 	return map[string]kindConfig{
 		"python.once":    {rule: "none"},
 		"python.worker":  {rule: "none"},
+		"python.gevent":  {rule: "none"},
 		"python.outcome": {rule: "none"},
 		"node.outcome":   {rule: "none"},
 		"node.once":      {rule: "none"},
+		"limited":        {freeUpTo: "20.00 USD"},
 		"refund.create":  {rule: "free: true"},
 	}
 }
@@ -42,6 +45,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 		"OpenTelemetry":      r.testTracing,
 		"types":              r.testTypes,
 		"the manual":         r.testReferenceExamples,
+		"gevent":             r.testGevent,
 		"a job queue":        r.testJobQueue,
 	}
 }
@@ -98,6 +102,11 @@ func comparisons(t *testing.T) string {
 func (r *harness) testProviderResponses(t *testing.T) {
 	r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "outcome_test.py") // it has requests
 	r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "outcome_test.cjs")
+}
+
+func (r *harness) testGevent(t *testing.T) {
+	needtest.LongOnly(t, needtest.Languages)
+	r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "gevent_test.py")
 }
 
 // testBundle runs a minified ESM bundle in a directory that has no node_modules.
@@ -169,6 +178,7 @@ func (r *harness) testJobQueue(t *testing.T) {
 	blocks := regexp.MustCompile("(?s)```python\n(.*?)```").FindAllStringSubmatch(page, -1)
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(blocks[1][1]), 0o600))
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "fixture.py"), []byte(blocks[2][1]), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(blocks[3][1]), 0o600))
 	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
 	r.run(t, r.clientProjectDir, []string{"PATH=" + dir, "PYTHONPATH=" + dir}, r.pinnedPython, "queue_test.py")
 }

@@ -18,6 +18,7 @@ from typing import Any
 
 from ._clock import Stopwatch
 from ._errors import Unavailable
+from ._fork import exit_if_forked
 from ._session import Session
 
 # The seconds between checks that a caller is still waiting, or that an event loop is still running.
@@ -132,6 +133,7 @@ class Caller:
         _close_django_connections()  # on_error or a log handler can have opened one since the last function
         with contextlib.suppress(BaseException):  # the completion holds the exception
             invocation.call()
+        exit_if_forked(self.session.pid)  # the outcome and the connections belong to the parent
         _close_django_connections()
         return invocation.poll_completion()
 

@@ -20,6 +20,7 @@ JSON = dict[str, Any]
 
 MAX_SAFE_INTEGER = 2**53 - 1
 MAX_DEPTH = 64
+MAX_FIELD_NAME = 200  # characters in a message
 MAX_RESULT_BYTES = 64 << 10
 MAX_REASON_BYTES = 1 << 10
 
@@ -33,31 +34,36 @@ def copy_details(details: object) -> JSON:
     """Returns a deep copy of details. Raises Invalid if a JSON round trip could change them."""
     if not isinstance(details, Mapping):
         raise Invalid(f"the details must be a dict, and they are of the type {type(details).__name__}")
-    copy: JSON = _copy_value(details, 0)
+    copy: JSON = _copy_value(details, ())
     return copy
 
 
-def _copy_value(value: object, depth: int) -> Any:
+def _describe_field(path: tuple[str | int, ...]) -> str:
+    return "the field " + json.dumps(".".join(map(str, path))[:MAX_FIELD_NAME])
+
+
+def _copy_value(value: object, path: tuple[str | int, ...]) -> Any:
     if _has_omitted_attributes(value):
         _warn_of_omitted_attributes(f"{type(value).__module__}.{type(value).__qualname__}")
     if value is None or isinstance(value, str | bool):
         return value
     if isinstance(value, int | float):
         if not abs(value) <= MAX_SAFE_INTEGER:  # also true of NaN
-            raise Invalid("the details have a number that readers of JSON could change; write it as a string")
+            field = _describe_field(path)
+            raise Invalid(f"{field} has a number that readers of JSON could change; write it as a string")
         return value
-    if depth > MAX_DEPTH:
+    if len(path) > MAX_DEPTH:
         raise Invalid("the details are nested too deeply, or contain themselves")
     if isinstance(value, list | tuple):
-        return [_copy_value(item, depth + 1) for item in value]
+        return [_copy_value(item, (*path, index)) for index, item in enumerate(value)]
     if not isinstance(value, Mapping):
-        raise Invalid(f"the details have a value of the type {type(value).__name__}; write it as a string")
+        raise Invalid(f"{_describe_field(path)} has a value of the type {type(value).__name__}; write it as a string")
     if not all(isinstance(name, str) for name in value):
         raise Invalid("each key in the details must be a string")
     get_all = getattr(type(value), "getlist", None) or getattr(type(value), "getall", None)  # a web framework's form
     if get_all and any(len(get_all(value, name)) > 1 for name in value):
         raise Invalid("a key in the details has several values, and JSON would keep only one; put them in a list")
-    return {name: _copy_value(item, depth + 1) for name, item in value.items()}
+    return {name: _copy_value(item, (*path, name)) for name, item in value.items()}
 
 
 def _has_omitted_attributes(value: object) -> bool:
@@ -124,6 +130,19 @@ def _format_decimal(number: float) -> str:
 
 def _without_trailing_zeros(number: str) -> str:
     return number.rstrip("0").removesuffix(".") if re.fullmatch(r"-?[0-9]+\.[0-9]+", number) else number
+
+
+def with_approved_times(approved: object, reported: object) -> object:
+    """Returns reported, with "Z" instead of "+00:00" in each time object for which the approved details use that."""
+    if isinstance(reported, datetime.datetime | datetime.time):
+        return approved if approved == reported.isoformat().replace("+00:00", "Z") else reported
+    if dataclasses.is_dataclass(reported) and not isinstance(reported, type):
+        reported = to_serializable(reported)
+    if isinstance(approved, dict) and isinstance(reported, Mapping):
+        return {name: with_approved_times(approved.get(name), item) for name, item in reported.items()}
+    if isinstance(approved, list) and isinstance(reported, list | tuple) and len(approved) == len(reported):
+        return [with_approved_times(a, b) for a, b in zip(approved, reported, strict=True)]
+    return reported
 
 
 def has_method(value: object, name: str) -> bool:

@@ -80,7 +80,11 @@ def _from_status(operation: JSON) -> Result:
     id, status = operation["id"], operation["status"]
     if status == "succeeded":
         text = operation.get("result") or base64.b64decode(operation.get("result_base64", "")).decode(errors="replace")
-        return Result("done", f"Done: {text}" if text else "Done.", decode_result(text), id)
+        value = decode_result(text)
+        # A webhook or an operator records a bare ID, such as 1e5 or 1.10, which a number would change.
+        if type(value) in (int, float) and repr(value) != text:
+            value = text
+        return Result("done", f"Done: {text}" if text else "Done.", value, id)
     if status in ("failed", "revoked"):
         why = operation.get("reason") or status
         return refused("never_started" if why.startswith(NEVER_STARTED) else status, why, id)
@@ -99,7 +103,8 @@ def from_review(review: JSON, link: str | None) -> Result:
     """Converts a review, which is the API's representation of an approval request."""
     id, status = review["operation_id"], review["status"]
     if status == "waiting":
-        return waiting("approval_pending", "the request waits for approval", id, link)
+        unclear = f"; {review['unclear']}" if review.get("unclear") else ""
+        return waiting("approval_pending", f"the request waits for approval{unclear}", id, link)
     if status in ("denied", "withdrawn", "expired"):
         return _from_ended_review(review)
     if status == "approved":

@@ -13,7 +13,16 @@ from ._clock import Stopwatch
 from ._convert import convert_result
 from ._errors import Invalid
 from ._handler import Call, Done, Found, Handler, NotSent, Pending, Refused
-from ._json import JSON, copy_details, encode_result, has_method, sanitize_reason, to_serializable
+from ._json import (
+    JSON,
+    agrees,
+    copy_details,
+    encode_result,
+    has_method,
+    sanitize_reason,
+    to_serializable,
+    with_approved_times,
+)
 from ._record import check_status, read_records
 from ._result import PENDING, PROVIDER_ID
 from ._session import log
@@ -245,7 +254,12 @@ def _read_details(task: Task, record: Any) -> object:
             record = record.to_dict()
         has_keys = hasattr(type(record), "__getitem__") and not isinstance(record, tuple)
         fields = {name: record[name] if has_keys else getattr(record, name) for name in task.details}
-        return json.loads(json.dumps(fields, default=to_serializable))
+        if has_method(record, "model_dump"):  # the details often come from the same Pydantic model
+            dumped: Any = convert_result(record, set()) or {}
+            for name in fields.keys() & dumped.keys():
+                if agrees(task.details[name], dumped[name], allow_null=False, name=name):
+                    fields[name] = dumped[name]
+        return json.loads(json.dumps(with_approved_times(task.details, fields), default=to_serializable))
     except Exception:
         return None
 

@@ -80,7 +80,10 @@ type Declared<V> = Done<V> | Refused | Pending | NotSent | undefined;
 
 /** Return this from outcome if the provider's record shows that the action succeeded. */
 export class Done<V = unknown> {
-  /** @param value The action's result, usually the provider's ID. Null or undefined leaves the outcome unknown. */
+  /**
+   * @param value The action's result, usually the provider's ID, or a promise of it. Null, undefined, or a rejection
+   * leaves the outcome unknown.
+   */
   constructor(readonly value: V) {}
 }
 

@@ -7,6 +7,7 @@ import { decodeResult } from "./result.js";
 export type Details = Record<string, unknown>;
 
 const maxDepth = 64;
+const maxFieldName = 200; // characters in a message
 const maxResultBytes = 64 << 10;
 const maxReasonBytes = 1 << 10;
 
@@ -25,18 +26,22 @@ export type OnOmitted = (prototype: object, problem: string) => void;
 /** Returns a deep copy of details. Throws Invalid if a JSON round trip could change them. */
 export function copyDetails(details: unknown, onOmitted?: OnOmitted): Details {
   if (!isRecord(details)) throw new Invalid("the details must be an object");
-  return copyValue(details, 0, onOmitted) as Details;
+  return copyValue(details, [], onOmitted) as Details;
 }
 
-function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknown {
+function describeField(path: (string | number)[]): string {
+  return `the field ${JSON.stringify(path.join(".").slice(0, maxFieldName))}`;
+}
+
+function copyValue(value: unknown, path: (string | number)[], onOmitted?: OnOmitted): unknown {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number") {
     if (Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value; // not true of NaN
-    throw new Invalid("the details have a number that readers of JSON could change; write it as a string");
+    throw new Invalid(`${describeField(path)} has a number that readers of JSON could change; write it as a string`);
   }
-  if (depth > maxDepth) throw new Invalid("the details are nested too deeply, or contain themselves");
+  if (path.length > maxDepth) throw new Invalid("the details are nested too deeply, or contain themselves");
   if (Array.isArray(value)) {
-    const items = Array.from(value, (item) => copyValue(item, depth + 1, onOmitted));
+    const items = Array.from(value, (item, index) => copyValue(item, [...path, index], onOmitted));
     if (Object.keys(value).length > items.length) {
       const problem = `JSON omits the named fields of an array in the details; pass a plain object instead`;
       onOmitted?.(Object.getPrototypeOf(value) ?? Array.prototype, problem);
@@ -44,7 +49,7 @@ function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknow
     return items;
   }
   if (!isRecord(value) || typeof value.toJSON === "function") {
-    throw new Invalid(`the details have a value of the type ${typeName(value)}; write it as a string`);
+    throw new Invalid(`${describeField(path)} has a value of the type ${typeName(value)}; write it as a string`);
   }
   const fields = Object.entries(value).filter(([, item]) => item !== undefined);
   const omitted = findOmittedField(value);
@@ -53,7 +58,7 @@ function copyValue(value: unknown, depth: number, onOmitted?: OnOmitted): unknow
     if (omitted === privateFields && Object.keys(value).length === 0) throw new Invalid(problem);
     onOmitted?.(Object.getPrototypeOf(value) ?? Object.prototype, problem);
   }
-  return Object.fromEntries(fields.map(([name, item]) => [name, copyValue(item, depth + 1, onOmitted)]));
+  return Object.fromEntries(fields.map(([name, item]) => [name, copyValue(item, [...path, name], onOmitted)]));
 }
 
 const privateFields = "the private fields";

@@ -58,6 +58,7 @@ export type Operation = Outcome & {
 export type Review = Operation & {
   operation_id: string;
   link?: string;
+  unclear?: string;
   approved?: string[];
   events?: { what: string; source?: string }[];
 };
@@ -81,7 +82,10 @@ function fromStatus(operation: Operation): Result {
   const { id: operationId, status, reason } = operation;
   if (status === "succeeded") {
     const text = operation.result || Buffer.from(operation.result_base64 ?? "", "base64").toString();
-    return { status: "done", text: text ? `Done: ${text}` : "Done.", value: decodeResult(text), operationId };
+    const decoded = decodeResult(text);
+    // A webhook or an operator records a bare ID, such as 1e5 or one with more digits than a number holds.
+    const value = typeof decoded === "number" && String(decoded) !== text ? text : decoded;
+    return { status: "done", text: text ? `Done: ${text}` : "Done.", value, operationId };
   }
   if (status === "failed" || status === "revoked") {
     return refused(reason?.startsWith(neverStarted) ? "never_started" : status, reason || status, operationId);
@@ -99,7 +103,8 @@ function fromStatus(operation: Operation): Result {
 export function fromReview(review: Review, server: string): Result {
   const { operation_id: id, status, reason } = review;
   if (status === "waiting") {
-    const result = waiting("approval_pending", "the request waits for approval", id);
+    const unclear = review.unclear ? `; ${review.unclear}` : "";
+    const result = waiting("approval_pending", `the request waits for approval${unclear}`, id);
     return review.link ? { ...result, link: new URL(review.link, server).href } : result;
   }
   const why = reason ? `: ${reason}` : "";

@@ -108,7 +108,7 @@ async function invoke<T>(
   };
   let completion: Completion;
   try {
-    completion = { call, failed: false, value: await f(call) };
+    completion = { call, failed: false, value: await awaitResult(await f(call)) };
   } catch (error) {
     completion = { call, failed: true, error };
   }
@@ -117,6 +117,17 @@ async function invoke<T>(
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Returns value, but awaits a promise that a Done or a Found holds as its result. JSON would record that as {}. */
+async function awaitResult(value: unknown): Promise<unknown> {
+  if (!(value instanceof Done || value instanceof Found)) return value;
+  if (typeof (value.value as PromiseLike<unknown> | undefined)?.then !== "function") return value;
+  const result = await Promise.resolve(value.value).catch((cause) => {
+    // After a declared success, not even Refused or NotSent may claim that nothing happened.
+    throw new Error(`the promise in ${typeName(value)} was rejected`, { cause });
+  });
+  return value instanceof Done ? new Done(result) : new Found(value.details, result, value);
 }
 
 /** Returns a successful outcome. What can't be encoded is dropped, because the action still happened. */

@@ -5,6 +5,7 @@ const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const first = require("pawl-client");
 const { lookUp } = require("./node_modules/pawl-client/dist/task.js");
+const { fromOperation } = require("./node_modules/pawl-client/dist/result.js");
 
 // Load the package again, as a monorepo can.
 for (const path of Object.keys(require.cache)) delete require.cache[path];
@@ -97,6 +98,48 @@ test("the call's signal aborts while outcome reads the response", { timeout: 60_
     outcome: (signal) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
   });
   assert.equal((await action.once(randomUUID(), {}, { user: "alice" })).status, "unknown");
+});
+
+test("a promise in Done or Found is awaited", async (t) => {
+  for (const [newPromise, status, value] of [
+    [() => Response.json({ id: "id_1" }).json(), "done", { id: "id_1" }],
+    [() => Promise.resolve(undefined), "unknown"],
+    [() => Promise.reject(new first.Refused("no")), "unknown"],
+  ]) {
+    const done = () => new second.Done(newPromise());
+    for (const handler of [{ perform: () => ({}), outcome: done }, { perform: done }]) {
+      const pawl = new first.Pawl({ logger: { warn() {} } });
+      t.after(() => pawl.close());
+      const result = await pawl.action("node.outcome", handler).once(randomUUID(), {}, { user: "alice" });
+      assert.deepEqual([result.status, result.value], [status, value]);
+    }
+  }
+  const lookup = await runFind(new first.Found({ amount: 5 }, Promise.resolve("id_1")));
+  assert.deepEqual(lookup.outcome, { status: "succeeded", result: "id_1" });
+});
+
+test("a bare ID keeps every character", () => {
+  const read = (result) => fromOperation({ id: "1", status: "succeeded", result }).value;
+  for (const text of ["123456789012345678901", "9007199254740993", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"]) {
+    assert.equal(String(read(text)), text);
+  }
+  assert.equal(read("42"), 42);
+});
+
+test("the requester learns of an unclear amount", async (t) => {
+  const pawl = new first.Pawl();
+  t.after(() => pawl.close());
+  const action = pawl.action("limited", { perform() {} });
+  const result = await action.ask(randomUUID(), { amount: 19.99, currency: "USD" }, { user: "alice" });
+  assert.match(result.text, /must be a string/);
+});
+
+test("an invalid value is named", async () => {
+  const action = new first.Pawl().action("node.outcome", { perform() {} });
+  for (const amount of [1n, new Date(), 2 ** 53]) {
+    const call = action.once("invalid", { lines: [{}, { amount }] }, { user: "alice" });
+    await assert.rejects(call, /the field "lines.1.amount" has/);
+  }
 });
 
 test("instanceof accepts another copy's classes, and nothing else", () => {

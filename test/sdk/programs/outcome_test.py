@@ -5,20 +5,30 @@ import contextlib
 import json
 import unittest
 import uuid
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
 import requests
+from pydantic import BaseModel
 
-from pawl_client import Done, Found, Misconfigured, NotSent, Pawl, Pending, Refused
+from pawl_client import Done, Found, Invalid, Misconfigured, NotSent, Pawl, Pending, Refused
 from pawl_client._caller import Completion
 from pawl_client._handler import Handler
-from pawl_client._task import Lookup, look_up
+from pawl_client._result import from_operation
+from pawl_client._task import Lookup, _read_details, look_up
 
 ROWS = json.loads(Path("responses.json").read_text())
 DETAILS = {"amount": 5}
+
+
+class Transfer(BaseModel):
+    at: datetime
+    history: list[dict[str, datetime]]
+    delay: timedelta
 
 
 def interpret(provider: str, record: Any) -> object:
@@ -107,6 +117,37 @@ class Tests(unittest.TestCase):
             user.friends = list(users)
         lookup = run_find(DETAILS, lambda _: Done({"user": users[0], "id": "id_1"}))
         self.assertEqual(json.loads(lookup.outcome["result"])["id"], "id_1")
+
+    def test_record_matches_details_from_the_same_model(self) -> None:
+        at = datetime(2026, 3, 1, 12, 0, 0, 120000, timezone.utc)
+        model = Transfer(at=at, history=[{"at": at}], delay=timedelta(hours=1))
+        times = {"at": at, "history": [{"at": at}]}
+        for details, record, want in [
+            (model.model_dump(mode="json"), model, True),
+            (model.model_dump(mode="json", include=set(times)), times, True),
+            ({"at": at.isoformat()}, model, True),
+            (model.model_dump(mode="json"), model.model_copy(update={"at": at + timedelta(seconds=1)}), False),
+            ({"at": "2026-03-01T12:00:00Z"}, times, False),
+        ]:
+            with self.subTest(details):
+                self.assertEqual(_read_details(mock.Mock(details=details), record) == details, want)
+
+    def test_bare_id_keeps_every_character(self) -> None:
+        for text in ("123456789012345678901", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"):
+            self.assertEqual(str(from_operation({"id": "1", "status": "succeeded", "result": text}).value), text)
+        self.assertEqual(from_operation({"id": "1", "status": "succeeded", "result": "42"}).value, 42)
+
+    def test_requester_learns_of_an_unclear_amount(self) -> None:
+        with contextlib.closing(Pawl()) as pawl:
+            action = pawl.action("limited")(lambda call, amount, currency: None)
+            result = action.ask(str(uuid.uuid4()), {"amount": 19.99, "currency": "USD"}, user="alice")
+        self.assertIn("must be a string", result.text)
+
+    def test_invalid_value_is_named(self) -> None:
+        action = Pawl().action("python.outcome")(lambda call, lines: None)
+        for value in (Decimal("1.5"), date(2026, 3, 1), 2**53):
+            with self.assertRaisesRegex(Invalid, 'the field "lines.1.amount" has'):
+                action.once("invalid", {"lines": [{}, {"amount": value}]}, user="alice")
 
     def test_outcome_must_be_synchronous(self) -> None:
         for outcome in ("paid", asyncio.sleep):

@@ -1,5 +1,6 @@
-"""Runs the Celery task and the fixture of docs/reference/clients.md, which languages_test.go extracts."""
+"""Runs the Celery task, the fixture, and the hook of docs/reference/clients.md, which languages_test.go extracts."""
 
+import contextlib
 import importlib
 import sys
 
@@ -36,3 +37,7 @@ with pawl_server(), pawl.worker(), start_worker(app, perform_ping_check=False):
 
 with pawl_server(), pawl.worker():  # the same client now has an empty store
     assert send_receipt("declined") == "sent"
+
+with pawl_server(), contextlib.closing(pawl):
+    importlib.import_module("gunicorn_hook").post_worker_init(None)
+    assert pawl._session().worker_started.locked()

@@ -23,6 +23,8 @@ const paid = await payout.once("a", { order: "17" });
 export const payoutId: string = paid.status === "done" ? paid.value : "";
 // @ts-expect-error: the value is what Done holds, not the record
 paid.value?.status;
+const awaited = pawl.action("payout.awaited", { perform: () => "a", outcome: (id) => new Done(Promise.resolve(id)) });
+export const awaitedId: string | undefined = (await awaited.once("a", {})).value;
 // @ts-expect-error: outcome must wrap the result in Done
 pawl.action("e", { perform: () => "po_1", outcome: (id: string) => id });
 
