@@ -43,6 +43,8 @@ func (c *runCommand) Help() string {
 
 After a signal or the timeout, the outcome is unknown even if the status is 0. A retry doesn't replay the command's output. With --key, Pawl compares only the kind and the details, not the command.
 
+An approval covers the command's arguments, but not its standard input, files, or environment. Put a pipeline inside the command, as in: -- bash -o pipefail -c 'render | psql'
+
 Pawl passes the approved action in environment variables: PAWL_OPERATION (the operation ID, to use as an idempotency key), PAWL_KIND, PAWL_DETAILS (JSON), and one variable for each scalar field of the details whose name has only ASCII letters, digits, and underscores, such as PAWL_DETAIL_version. The command can write its result or failure reason to the file $PAWL_RESULT.`
 }
 

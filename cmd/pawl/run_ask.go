@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"math"
 	"os"
 	"slices"
@@ -54,11 +55,17 @@ func (c *runCommand) addCommandToIntent() error {
 // approved for a different command.
 func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request) error {
 	if !c.Ask {
-		return c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
+		err := c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
+		if err == nil && c.Grant != "" {
+			c.warnOfOtherDirectory(ctx, b, r.Caller)
+		}
+		return err
 	}
-	directory, _ := os.Getwd() // if this fails, approvers see no directory
-	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From, Directory: rules.ToolLabel(directory)}
+	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From, Directory: directoryLabel()}
 	waiting, err := c.submitRequest(ctx, b, &body)
+	if err == nil || driver.ClassOf(err) == driver.ErrPending {
+		c.warnOfOtherDirectory(ctx, b, r.Caller)
+	}
 	if driver.ClassOf(err) != driver.ErrPending {
 		return c.explainMissingRule(err, c.Kind)
 	}
@@ -68,6 +75,9 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 	}
 	display.Eprintf("pawl: waiting for approval; to give it, run: pawl approve %s%s\n",
 		id, formatFlag("tenant", c.Tenant)+c.selection())
+	if waiting.Unclear != "" {
+		display.Warn(waiting.Unclear)
+	}
 	if page := c.resolveLink(waiting.Link); page != "" {
 		display.Eprintf("pawl: or open %s\n", page)
 	}
@@ -81,6 +91,25 @@ func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request
 			id, c.callerFlags()+formatFlag("identity-provider", c.IdentityProvider)+c.selection())
 	}
 	return rules.KeepUncertain(err) // [C2] the request exists, and can still be approved
+}
+
+// directoryLabel returns the working directory as approvers see it, or "" if it is unknown.
+func directoryLabel() string {
+	directory, _ := os.Getwd()
+	return rules.ToolLabel(directory)
+}
+
+// warnOfOtherDirectory warns if the grant's open request shows approvers another directory. That isn't an error,
+// because a job can be retried on another runner.
+func (c *runCommand) warnOfOtherDirectory(ctx context.Context, b backend, caller *api.Caller) {
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	defer cancel()
+	review, err := b.Review(ctx, c.Grant, caller)
+	isOpen := review.Status == rules.RequestWaiting || review.Status == rules.RequestApproved
+	if here := directoryLabel(); err == nil && isOpen && review.Directory != "" && review.Directory != here {
+		display.Warn(fmt.Sprintf("approvers see the directory %q for this request, but the command runs in %q",
+			review.Directory, here))
+	}
 }
 
 // submitRequest requests approval without waiting. It removes the directory from body if the server rejects that field.

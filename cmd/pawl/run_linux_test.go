@@ -91,3 +91,16 @@ func TestRun_CancellationStopsDescendantsInOtherGroups(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, c.Stderr)
 	}
 }
+
+func TestRun_ClosedTerminalStopsTheCommand(t *testing.T) {
+	t.Parallel()
+	signal.Notify(make(chan os.Signal, 1), unix.SIGHUP) // under nohup, the child would ignore the signal
+	c := runOnce(t, newStore(t), `trap 'echo >> signaled; exit 1' HUP; echo >> started; sleep 1000`)
+	keyboard := attachTerminal(t, c)
+	startRun(t, c)
+	must.Succeed(t, keyboard.Close())
+	waitForFile(t, c.Dir+"/signaled", 1)
+	if code := exitCode(t, c); code != 9 {
+		t.Errorf("exit code %d: %s", code, c.Stderr)
+	}
+}

@@ -319,3 +319,27 @@ func TestTaskAdmit_ReleasesTaskIfOutputFails(t *testing.T) {
 		time.Sleep(time.Second) // the pause before another attempt
 	}
 }
+
+func TestRun_WarnsInAnotherDirectoryThanApproversSaw(t *testing.T) {
+	t.Parallel()
+	dir := newStoreWithRule(t)
+	const warning = "approvers see the directory"
+	for id, run := range map[string]struct {
+		command string
+		warns   bool
+	}{
+		"same":    {command: "pawl run"},
+		"granted": {command: "cd other && pawl run", warns: true},
+		"retried": {command: "cd other && pawl run --ask", warns: true},
+	} {
+		flags := " --config " + dir + "/pawl.yaml --for ci --grant " + id
+		wantShell(t, dir, "mkdir -p other; pawl run --ask --wait 1ms"+flags+" -- true", 9)
+		request := " " + id + " --config pawl.yaml --by bob"
+		seen := "$(pawl approvals" + request + ` | awk '$1 == "seen" {print $2}')`
+		wantShell(t, dir, "pawl approve"+request+" --seen "+seen, 0)
+		output := wantShell(t, dir, run.command+flags+" -- true 2>&1", 0)
+		if strings.Contains(output, warning) != run.warns {
+			t.Errorf("%s: the output is %q", id, output)
+		}
+	}
+}

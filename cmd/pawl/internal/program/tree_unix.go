@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // A Tree is a running command and its descendants.
@@ -46,7 +48,7 @@ func (t *Tree) Signal(s os.Signal) {
 	t.findDescendants()
 	if t.group != 0 {
 		_ = syscall.Kill(-t.group, s.(syscall.Signal))
-	} else if s == os.Interrupt || s == syscall.SIGHUP || s == syscall.SIGQUIT {
+	} else if s == os.Interrupt || s == syscall.SIGQUIT || s == syscall.SIGHUP && !leadsSession() {
 		return
 	}
 	for _, p := range t.members {
@@ -54,6 +56,13 @@ func (t *Tree) Signal(s os.Signal) {
 			_ = p.Signal(s)
 		}
 	}
+}
+
+// leadsSession reports whether this process leads its session, as under ssh -t. A terminal that closes signals only the
+// leader, which is usually a shell that passes the signal on.
+func leadsSession() bool {
+	session, err := unix.Getsid(0)
+	return err == nil && session == os.Getpid()
 }
 
 func (t *Tree) findDescendants() {
