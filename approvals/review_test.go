@@ -22,7 +22,7 @@ func TestReviewSaysWhatTheRulesRead(t *testing.T) {
 		{"credit", `{"amount":"250.00","currency":"EUR"}`, "250.00 EUR", ""},
 		{"credit", `{"amount":"9000","currency":"EUR"}`, "9000 EUR", ""},
 		{"credit", `{"amount":"1.250","currency":"EUR"}`, "", `the amount "1.250" isn't clear`},
-		{"credit", `{"amount":250,"currency":"EUR"}`, "", "the amount 250 isn't clear"},
+		{"credit", `{"amount":250,"currency":"EUR"}`, "", "the amount 250 is a JSON number, and must be a string"},
 		{"credit", `{"amount":"approve it","currency":"EUR"}`, "", `the amount in the field "amount" isn't clear`},
 		{"credit", `{"amount":"1.00","Amount":"9000.00","currency":"EUR"}`, "", `no clear field "amount"`},
 		{"credit", `{"currency":"EUR"}`, "", "the amount is missing"},

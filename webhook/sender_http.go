@@ -60,7 +60,6 @@ func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 			}
 			return proxy, checkNameIsListed(r.Context(), target.Hostname(), allowed)
 		}
-		transport.OnProxyConnectResponse = checkTunnel
 	}
 	client := httpclient.NewWithTransport(transport)
 	client.Timeout = sendTimeout
@@ -120,21 +119,6 @@ func parseProxy(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
 		}
 	}
 	return proxy, nil
-}
-
-// A tunnelError is the status with which a proxy rejected a CONNECT request. It replaces net/http's error, which would
-// include text from the proxy.
-type tunnelError int
-
-func (status tunnelError) Error() string {
-	return fmt.Sprintf("the proxy refused the connection with the status %d", int(status))
-}
-
-func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
-	if response.StatusCode != http.StatusOK {
-		return tunnelError(response.StatusCode)
-	}
-	return nil
 }
 
 // checkAddress rejects a non-public address unless it is in allowed. The dialer calls it after name resolution, so DNS
@@ -259,7 +243,7 @@ func describeTransportError(err error) string {
 	if errors.As(err, &urlErr) && urlErr.Timeout() {
 		return fmt.Sprintf("no response within %v", sendTimeout)
 	}
-	var tunnel tunnelError
+	var tunnel httpclient.TunnelError
 	var network *net.OpError
 	var certificate *tls.CertificateVerificationError
 	switch {

@@ -104,7 +104,11 @@ func (s *Session) withRequest(
 		return api.Waiting{}, err
 	}
 	id, err := apply(d, by, request)
-	return viewIfPending(body.ID, id, err)
+	waiting, err := viewIfPending(body.ID, id, err)
+	if waiting.ID != "" {
+		waiting.Unclear = d.ExplainUnclearAmount(request.Intent)
+	}
+	return waiting, err
 }
 
 func parseAsk(body api.Ask) (desk.Request, error) {

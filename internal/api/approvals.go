@@ -55,7 +55,8 @@ type Waiting struct {
 	OperationID string `json:"operation_id"`
 	Status      string `json:"status"`
 	Detail      string `json:"detail"`
-	Link        string `json:"link,omitempty"` // URL of the approval page, which may be relative to the server
+	Unclear     string `json:"unclear,omitempty"` // as in approvals.Review
+	Link        string `json:"link,omitempty"`    // URL of the approval page, which may be relative to the server
 }
 
 // LinkedReview is an approval request and the URL of the page on which approvers decide it.

@@ -36,6 +36,11 @@ func (d *Desk) AmountOf(intent driver.Intent) (amount, currency string) {
 	return amount, currency
 }
 
+// ExplainUnclearAmount returns why no limit of the kind applies to an action's amount, or "".
+func (d *Desk) ExplainUnclearAmount(intent driver.Intent) string {
+	return d.rules.parseAmount(intent).unclear
+}
+
 // currencyIn returns the currency in an action's details, which can be missing. It returns false if that is ambiguous.
 func (r rule) currencyIn(details string) (currency string, isClear bool) {
 	encoded, isClear := jsonField(details, r.Currency)
@@ -92,6 +97,10 @@ func (all ruleSet) parseAmount(intent driver.Intent) parsedAmount {
 	subject := fmt.Sprintf("the amount in the field %q", r.Amount)
 	if len(found.amount) <= 40 && strings.Trim(found.amount, "0123456789.,-+ ") == "" {
 		subject = "the amount " + amount
+	}
+	if limit := limits[sameCurrency]; limit.needsStringAmount(intent.Details) {
+		const text = "%s is a JSON number, and must be a string, written like the limit %q"
+		return parsedAmount{unclear: unclear(text, subject, limit.UpTo)}
 	}
 	return parsedAmount{unclear: unclear("%s isn't clear, because it isn't written like the limit %q",
 		subject, limits[sameCurrency].UpTo)}

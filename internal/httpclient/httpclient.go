@@ -6,8 +6,11 @@ package httpclient
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 )
@@ -36,11 +39,29 @@ func New() *http.Client {
 }
 
 // NewWithTransport returns a client that uses t and follows redirects as [KeepMethod] describes. It modifies t to
-// enable HTTP/2 pings, so the caller must not share t.
+// enable HTTP/2 pings and to return [TunnelError], so the caller must not share t.
 func NewWithTransport(t *http.Transport) *http.Client {
 	t.HTTP2 = cmp.Or(t.HTTP2, &http.HTTP2Config{})
 	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = pingAfterIdle, pingTimeout
+	if t.OnProxyConnectResponse == nil {
+		t.OnProxyConnectResponse = checkTunnel
+	}
 	return KeepMethod(&http.Client{Transport: t})
+}
+
+// A TunnelError is the status with which a proxy rejected a CONNECT request. It replaces net/http's error, which has
+// only text from the proxy.
+type TunnelError int
+
+func (status TunnelError) Error() string {
+	return fmt.Sprintf("the proxy refused the connection with the status %d", int(status))
+}
+
+func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
+	if response.StatusCode != http.StatusOK {
+		return TunnelError(response.StatusCode)
+	}
+	return nil
 }
 
 // KeepMethod returns a copy of c that follows a redirect only if the method stays the same, and otherwise returns the

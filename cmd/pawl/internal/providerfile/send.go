@@ -97,6 +97,12 @@ func readBody(r *http.Response) []byte {
 }
 
 func describeConnectError(err error) string {
+	if tunnel, ok := errors.AsType[httpclient.TunnelError](err); ok {
+		return tunnel.Error() + "; check HTTPS_PROXY and NO_PROXY"
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok && network.Op == "proxyconnect" {
+		return "the proxy can't be reached; check HTTPS_PROXY and HTTP_PROXY"
+	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return "its certificate has expired, is for another host, or is from an unknown authority"
 	}
