@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import contextvars
 import inspect
+import os
 import queue
 import sys
 import threading
@@ -18,7 +19,7 @@ from typing import Any
 
 from ._clock import Stopwatch
 from ._errors import Unavailable
-from ._fork import exit_if_forked
+from ._fork import track_function
 from ._session import Session
 
 # The seconds between checks that a caller is still waiting, or that an event loop is still running.
@@ -55,12 +56,13 @@ class Invocation:
         self.can_start = can_start
         self.time_left = time_left  # returns the seconds until the function must finish
         self._ticket = [True]  # list.pop is atomic, so only one thread gets the item
+        self._pid = os.getpid()
         self._completions: queue.SimpleQueue[Completion | None] = queue.SimpleQueue()
 
     def claim(self) -> bool:
-        """Returns True only to the first thread that calls it."""
+        """Returns True only to the first thread that calls it, and never in a forked child."""
         try:
-            return self._ticket.pop()
+            return self._pid == os.getpid() and self._ticket.pop()
         except IndexError:
             return False
 
@@ -68,7 +70,8 @@ class Invocation:
         if not self.claim():
             return
         try:
-            self._completions.put(Completion(self.function()) if self.can_start() else None)
+            with track_function():
+                self._completions.put(Completion(self.function()) if self.can_start() else None)
         except BaseException as error:
             self._completions.put(Completion(error=error))
             if not isinstance(error, Exception):  # such as KeyboardInterrupt, which the application must receive
@@ -133,7 +136,6 @@ class Caller:
         _close_django_connections()  # on_error or a log handler can have opened one since the last function
         with contextlib.suppress(BaseException):  # the completion holds the exception
             invocation.call()
-        exit_if_forked(self.session.pid)  # the outcome and the connections belong to the parent
         _close_django_connections()
         return invocation.poll_completion()
 

@@ -13,7 +13,7 @@ import weakref
 from collections.abc import Callable
 
 from ._clock import Stopwatch
-from ._fork import exit_if_forked, track_current_thread
+from ._fork import track_current_thread
 from ._handler import Call
 from ._http import Address, Server
 
@@ -34,7 +34,7 @@ class Session:
 
     def __init__(self, address: Address, on_error: OnError | None, close_timeout: Callable[[], float]) -> None:
         """close_timeout returns how many seconds close waits for running jobs."""
-        self.pid = os.getpid()
+        self._pid = os.getpid()
         self.closing = threading.Event()
         self.server = Server(address, self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
@@ -47,7 +47,7 @@ class Session:
         self._own_loop: asyncio.AbstractEventLoop | None = None
         self._recovery_holds: dict[object, tuple[Stopwatch, float]] = {}
         self._close_timeout = close_timeout
-        atexit.register(_close_at_exit, weakref.ref(self), self.pid)
+        atexit.register(_close_at_exit, weakref.ref(self), self._pid)
 
     def spawn(self, job: Callable[[], object]) -> None:
         """Runs a job in another thread, with the current context variables."""
@@ -61,7 +61,8 @@ class Session:
             self._jobs.put(lambda: context.run(job))
 
     def _run_jobs(self) -> None:
-        exit_if_forked(self.pid)  # the fork can come before this thread's first step
+        if os.getpid() != self._pid:  # under gevent, a fork can come before this thread's first step
+            return
         track_current_thread()
         while True:
             try:

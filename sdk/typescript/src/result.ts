@@ -84,7 +84,9 @@ function fromStatus(operation: Operation): Result {
     const text = operation.result || Buffer.from(operation.result_base64 ?? "", "base64").toString();
     const decoded = decodeResult(text);
     // A webhook or an operator records a bare ID, such as 1e5 or one with more digits than a number holds.
-    const value = typeof decoded === "number" && String(decoded) !== text ? text : decoded;
+    // Python records a whole float as 250.0.
+    const isChanged = typeof decoded === "number" && text !== `${decoded}` && text !== `${decoded}.0`;
+    const value = isChanged ? text : decoded;
     return { status: "done", text: text ? `Done: ${text}` : "Done.", value, operationId };
   }
   if (status === "failed" || status === "revoked") {

@@ -10,20 +10,20 @@ import tempfile  # noqa: E402
 import unittest  # noqa: E402
 import uuid  # noqa: E402
 from collections.abc import Callable  # noqa: E402
+from concurrent import futures  # noqa: E402
 
 import gevent  # noqa: E402
 
-from pawl_client import Call, NotSent, Pawl  # noqa: E402
+from pawl_client import Call, NotSent, Pawl, _fork  # noqa: E402
 
 
 class Tests(unittest.TestCase):
-    def start_action(self, pause: Callable[[], object]) -> None:
-        """Returns while the worker's action is calling pause in a loop. It calls the provider after self.go is set."""
-        self.log = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115
-        self.addCleanup(self.log.close)
-        self.pawl = Pawl(on_error=lambda error, call: self.log.write(b"error "))
+    def setUp(self) -> None:
+        self.events = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115
+        self.addCleanup(self.events.close)
+        self.pawl = Pawl()
         self.addCleanup(self.pawl.close)
-        self.id = str(uuid.uuid4())
+        self.step: Callable[[], object] = lambda: None
         self.running = self.go = False
 
         @self.pawl.action("python.gevent")
@@ -32,53 +32,76 @@ class Tests(unittest.TestCase):
                 raise NotSent("leave it to the worker")
             self.running = True
             try:
-                while not self.go:
-                    pause()
-                self.log.write(b"call " if by_worker else b"own ")
-            except SystemExit:
-                self.log.write(b"ended ")
+                self.step()
+            except BaseException:
+                self.events.write(b"rollback ")
                 raise
             return os.getpid()
 
         self.action = action
-        self.pawl.worker()
-        action.once(self.id, {"by_worker": True}, user="alice")
+        with self.assertLogs("pawl") as logs:
+            self.pawl.worker()
+        self.assertIn("must not fork", logs.output[0])
+
+    def call_provider(self, pause: float) -> None:
+        while not self.go:
+            gevent.sleep(pause)
+        self.events.write(b"call ")
+
+    def fork(self, child: Callable[[], object]) -> int:
+        """Returns the exit code of a child in which an inherited action would call the provider."""
+        if (pid := os.fork()) == 0:
+            try:
+                self.go = True
+                self.pawl._sessions[os.getppid()].server._send_once = lambda *_: self.events.write(b"request ")
+                child()
+                os._exit(0)
+            finally:
+                os._exit(2)
+        return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+
+    def run_in_worker(self, step: Callable[[], object], meanwhile: Callable[[], object]) -> None:
+        id = str(uuid.uuid4())
+        self.step = step
+        self.running = self.go = False
+        self.action.once(id, {"by_worker": True}, user="alice")
         while not self.running:
             gevent.sleep(0.01)
-
-    def finish(self) -> list[bytes]:
+        meanwhile()
         self.go = True
-        self.assertEqual(self.action.once(self.id, {"by_worker": True}, user="alice", wait=100).value, os.getpid())
-        self.pawl.close()
-        self.log.seek(0)
-        return sorted(self.log.read().split())
+        self.assertEqual(self.action.once(id, {"by_worker": True}, user="alice", wait=100).value, os.getpid())
 
-    def test_child_continues_nothing_and_can_use_the_client(self) -> None:
+    def read_events(self) -> list[bytes]:
+        self.events.seek(0)
+        return self.events.read().split()
+
+    def test_child_ends_an_idle_worker_and_can_use_the_client(self) -> None:
+        inherited = list(_fork._threads)
+
+        def child() -> None:
+            self.assertEqual(self.action.once(str(uuid.uuid4()), {"by_worker": False}, user="alice").value, os.getpid())
+            self.assertTrue(inherited and all(thread.dead for thread in inherited))
+
+        self.assertEqual(self.fork(child), 0)
+        self.run_in_worker(lambda: self.call_provider(0.01), lambda: None)
+        self.assertEqual(self.read_events(), [b"call"])
+
+    def test_child_neither_continues_nor_unwinds_an_action(self) -> None:
+        def in_another_thread() -> None:
+            with futures.ThreadPoolExecutor() as pool:
+                pool.submit(self.call_provider, 0.01).result()
+
         # After sleep(0), the action is the first thing that the child's event loop would run.
-        for pause in (lambda: gevent.sleep(0), lambda: gevent.sleep(0.01)):
-            self.start_action(pause)
-            for _ in range(3):
-                if (child := os.fork()) == 0:
-                    self.run_child()
-                self.assertEqual(os.waitpid(child, 0)[1], 0)
-            self.assertEqual(self.finish(), [b"call", *3 * [b"ended"], *3 * [b"own"]])
+        for step in (lambda: self.call_provider(0), lambda: self.call_provider(0.01), in_another_thread):
+            self.run_in_worker(step, lambda: self.assertEqual(self.fork(lambda: gevent.sleep(0.1)), 1))
+        self.assertEqual(self.read_events(), 3 * [b"call"])
 
-    def run_child(self) -> None:
-        status = 1
-        try:
-            self.go = True
-            inherited = self.pawl._sessions[os.getppid()].server
-            inherited._send_once = lambda *_: self.log.write(b"request ")
-            result = self.action.once(str(uuid.uuid4()), {"by_worker": False}, user="alice")
-            gevent.sleep(3)  # longer than the worker's poll interval
-            status = 0 if result.value == os.getpid() else 2
-        finally:
-            os._exit(status)
+    def test_starting_a_program_is_harmless(self) -> None:
+        self.run_in_worker(lambda: self.call_provider(0), lambda: subprocess.run(["true"], check=True))
+        self.assertEqual(self.read_events(), [b"call"])
 
-    def test_starting_a_program_runs_no_cleanup(self) -> None:
-        self.start_action(lambda: gevent.sleep(0))
-        subprocess.run(["true"], check=True)
-        self.assertEqual(self.finish(), [b"call"])
+    def test_action_can_fork(self) -> None:
+        self.run_in_worker(lambda: self.assertEqual(self.fork(lambda: gevent.sleep(0.01)), 0), lambda: None)
 
 
 unittest.main()

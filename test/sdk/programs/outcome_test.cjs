@@ -123,7 +123,7 @@ test("a bare ID keeps every character", () => {
   for (const text of ["123456789012345678901", "9007199254740993", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"]) {
     assert.equal(String(read(text)), text);
   }
-  assert.equal(read("42"), 42);
+  assert.deepEqual([read("42"), read("250.0")], [42, 250]);
 });
 
 test("the requester learns of an unclear amount", async (t) => {

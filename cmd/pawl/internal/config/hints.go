@@ -78,7 +78,7 @@ func (c *Config) warnOfEmptyValue(n *yaml.Node, field reflect.StructField) {
 	warn := func(n *yaml.Node, name string) {
 		if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && n.Value == "" {
 			c.warnings = append(c.warnings, linePrefix(n.Line)+name+
-				" is empty, so any restriction that it should add doesn't apply; write a value, or delete the key")
+				" is empty, which counts as omitted, and can remove a restriction; write a value, or delete the key")
 		}
 	}
 	switch {

@@ -26,7 +26,7 @@ type ProviderFile struct {
 	Example     JSON              `yaml:"example"`
 	Optional    []string          `yaml:"optional"`
 	CodeAt      []string          `yaml:"code_at"`
-	ErrorAt     string            `yaml:"error_at" empty:"ok"`
+	ErrorAt     string            `yaml:"error_at"`
 	TryLater    ProviderTryLater  `yaml:"try_later"`
 	Check       ProviderCheck     `yaml:"check"`
 	Request     ProviderRequest   `yaml:"request"`
@@ -97,7 +97,7 @@ type ProviderRecord struct {
 	Succeeded   []string          `yaml:"succeeded"`
 	Pending     []string          `yaml:"pending"`
 	Failed      []string          `yaml:"failed"`
-	Code        string            `yaml:"code" empty:"ok"`
+	Code        string            `yaml:"code"`
 	CreatedAt   string            `yaml:"created_at"`
 	OperationID string            `yaml:"operation_id"`
 	Details     map[string]string `yaml:"details"`
