@@ -140,7 +140,7 @@ func isStatementCanceled(err error) bool {
 
 // explainLockTimeout names the lock of lockOperations in the error of a transaction that timed out while it needed it.
 func explainLockTimeout(err error) error {
-	e, ok := err.(*driver.Error)
+	e, ok := errors.AsType[*driver.Error](err)
 	if !ok || e.Reason != "" || !isStatementCanceled(e) && !pgconn.Timeout(e) {
 		return err
 	}

@@ -41,7 +41,7 @@ func findServerChange(err error) error {
 
 // logServerChange logs a change, unless it was the last one to be logged.
 func (s *Store) logServerChange(ctx context.Context, change error) {
-	if last := s.loggedChange.Swap(&change); last == nil || *last != change {
+	if last := s.loggedChange.Swap(&change); last == nil || !errors.Is(*last, change) {
 		s.options.Logger.ErrorContext(ctx, change.Error()+restartAdvice, "realm", s.identity.Realm)
 	}
 }
