@@ -1,11 +1,17 @@
 version: 2
 updates:
-  # The test modules depend on the root module, so they are updated together. If make check fails, run make tidy.
+  # Each version in the root module is forced on every application that imports Pawl, so it gets only security updates.
   - package-ecosystem: gomod
-    directories: ["/", "/bench", "/internal/testkit/archtest", "/test/*", "/tools", "/tools/*"]
+    directory: /
+    schedule: {interval: weekly}
+    open-pull-requests-limit: 0 # this limit doesn't apply to security updates
+    ignore: [{dependency-name: modernc.org/libc}] # a test pins it to the version that modernc.org/sqlite requires
+  # If make check fails after an update, run make tidy.
+  - package-ecosystem: gomod
+    directories: ["/bench", "/internal/testkit/archtest", "/test/*", "/tools", "/tools/*"]
     schedule: {interval: weekly}
     allow: [{dependency-type: all}] # Go lists tools as indirect requirements
-    ignore: [{dependency-name: modernc.org/libc}] # a test pins it to the version that modernc.org/sqlite requires
+    ignore: [{dependency-name: modernc.org/libc}] # it must stay at the root module's version
     groups:
       go: {patterns: ["*"]}
   - package-ecosystem: npm

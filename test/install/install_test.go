@@ -73,6 +73,45 @@ func TestInstallPageStepsWork(t *testing.T) {
 	}
 }
 
+// openTelemetryProgram is an application that was written for OpenTelemetry 1.44.
+const openTelemetryProgram = `package main
+
+import (
+	"fmt"
+
+	_ "github.com/pawl-go/pawl"
+	_ "go.opentelemetry.io/otel/sdk/log"
+	"go.opentelemetry.io/otel/sdk/resource"
+	semconv "go.opentelemetry.io/otel/semconv/v1.41.0"
+)
+
+func main() {
+	own := resource.NewWithAttributes(semconv.SchemaURL, semconv.ServiceName("shop"))
+	_, err := resource.Merge(resource.Default(), own)
+	fmt.Println("error:", err)
+}
+`
+
+func TestInstallPageRepairsAnOlderOpenTelemetry(t *testing.T) {
+	const page = "docs/operating/install.md"
+	user := newUser(t)
+	library := user.shellBlocks(page, "## Go library")
+	project := terminal{T: t, dir: t.TempDir(), env: slices.Concat(user.env, []string{"CLONE=" + user.dir})}
+	project.run("go", "mod", "init", "shop")
+	project.run("go", "get", "go.opentelemetry.io/otel/sdk@v1.44.0", "go.opentelemetry.io/otel/sdk/log@v0.20.0")
+	want := func(program, steps, text string) {
+		t.Helper()
+		project.write("main.go", []byte(program))
+		if out := project.shell(steps + "go run . 2>&1 || true"); !strings.Contains(out, text) {
+			t.Fatalf("after\n%sthe program prints\n%s\nwant %s", steps, out, text)
+		}
+	}
+	want(openTelemetryProgram, library[0], "undefined: log.KeyValue")
+	want(openTelemetryProgram, library[2], "conflicting Schema URL")
+	change := regexp.MustCompile(`(?m)^-(resource\..*)\n\+(.*)`).FindStringSubmatch(user.read(page))
+	want(strings.Replace(openTelemetryProgram, change[1], change[2], 1), "", "error: <nil>")
+}
+
 // terminal runs commands in one directory.
 type terminal struct {
 	*testing.T
