@@ -34,7 +34,8 @@ type Fields struct {
 
 	// Result is the path of the operation's result. The value must equal the result that the handler reports, or a
 	// field of it such as id. Otherwise, Pawl flags the operation as a suspected duplicate. A failure that has the
-	// recorded result, such as a returned refund, always flags it.
+	// recorded result, such as a returned refund, always flags it. If the handler can return [pawl.Pending], the value
+	// must be the ID that it gave to Pending, or a failure doesn't settle the operation.
 	Result string
 
 	// For optionally maps the caller attributes that the provider echoes to their paths. The keys are principal,

@@ -23,6 +23,15 @@ func TestLintersAndTypes(t *testing.T) {
 }
 
 // Each piece of code in the guide is from the example that the guide links to last.
+func TestGuideQuotesClaudesSettings(t *testing.T) {
+	compact := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	guide := read(t, "../../docs/guides/agent-frameworks.md")
+	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(guide)
+	if !strings.Contains(compact(read(t, "python/claude_settings.json")), compact(block[1])) {
+		t.Errorf("this isn't in claude_settings.json:\n%s", block[1])
+	}
+}
+
 func TestGuideQuotesTheExamples(t *testing.T) {
 	parts := regexp.MustCompile("(?s)\\]\\(../../examples/agents/(\\S+?)\\)|```(?:python|ts)\n(.*?)```")
 	file, checked := "", 0

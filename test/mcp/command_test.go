@@ -1,6 +1,7 @@
 package mcp_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -92,6 +93,30 @@ func TestQuickstartConfigurationWorksWithItsFlags(t *testing.T) {
 		a.call("waiting", createTool, `{"amount":"10.00"}`)
 		w.runPawl(0, "approve", a.call("waiting", createTool, creditArgs).id, "--role", "lead")
 		a.retryUntil("succeeded", createTool, creditArgs)
+	})
+}
+
+func TestDeduplicationExampleHolds(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		page := string(must.Value(os.ReadFile("../../docs/reference/mcp-proxy.md")))
+		rows := regexp.MustCompile(`(?m)^create_credit (\S+) +(\w+) +(.*)`).FindAllStringSubmatch(page, -1)
+		a := w.agent()
+		var first string
+		requests := 0
+		for _, row := range rows {
+			arguments, status, effect := strings.Replace(row[1], `"ID"`, strconv.Quote(first), 1), row[2], row[3]
+			if effect == "runs" {
+				w.approve(first)
+				a.retryUntil(status, createTool, arguments)
+				continue
+			}
+			first = cmp.Or(first, a.call(status, createTool, arguments).id)
+			if effect == "new request" {
+				requests++
+			}
+			w.equal("requests", len(w.requests()), requests)
+		}
+		w.wantCalls(1)
 	})
 }
 

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/secret"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+// wantTranscript runs the commands in a page's console blocks, and compares their output with the page's. An ellipsis
+// matches any text, and the amount of whitespace doesn't matter.
+func (d *deployment) wantTranscript(page string) {
+	d.Helper()
+	for _, block := range blocksIn(d.T, page, "console") {
+		for _, e := range entriesOf(block) {
+			printed := strings.Join(strings.Fields(d.run(strings.TrimSpace(e.typed)+" || true")), " ")
+			shown := regexp.QuoteMeta(strings.Join(strings.Fields(e.shown), " "))
+			if !regexp.MustCompile(regexp.MustCompile(" ?… ?").ReplaceAllString(shown, ".*")).MatchString(printed) {
+				d.Errorf("%s printed\n%s\nbut %s shows\n%s", e.typed, printed, page, e.shown)
+			}
+		}
+	}
+}
+
+func TestManual_Transcripts(t *testing.T) {
+	t.Parallel()
+	for page, before := range map[string]string{
+		"operating/backup-and-restore.md": "true",
+		"operating/monitor.md": "pawl migrate; " +
+			"pawl issue ticket-42 --by bob --for alice --kind credit.create --details '{}'; " +
+			"pawl task admit --grant ticket-42 --for alice",
+		"operating/upgrade.md": `cat > pawl.yaml <<END
+store: sqlite:pawl.db
+credentials:
+  app: {token_file: bob.token, rights: [execute, on_behalf, approve]}
+approvals:
+  - {kind: payout.send}
+  - {kind: refund.create, up_to: "", free: true}
+END
+pawl migrate`,
+	} {
+		t.Run(page, func(t *testing.T) {
+			d := newGuideDir(t)
+			d.run(before)
+			d.wantTranscript(page)
+		})
+	}
+}
+
+func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
+	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/operating/production-checklist.md")
+	for line := range strings.Lines(strings.Join(blocksIn(t, "operating/upgrade.md", "diff"), "")) {
+		if added, ok := strings.CutPrefix(line, "+"); ok && !strings.Contains(tested, strings.TrimSpace(added)) {
+			t.Errorf("no other page has %s", added)
+		}
+	}
+}
+
+func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
+	t.Parallel()
+	d := newGuideDir(t)
+	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blocksIn(t, "guides/approvals.md", "yaml")[1])
+	d.run("pawl migrate")
+	for _, c := range []struct {
+		id, kind, role string
+		runs           bool
+	}{
+		{id: "INC-75", kind: "command.run", role: "lead"},
+		{id: "INC-76", kind: "command.emergency", role: "lead"},
+		{id: "INC-77", kind: "command.emergency", role: "on-call", runs: true},
+	} {
+		run := "pawl run --ask --wait 1ms --for alice --kind " + c.kind + " --grant " + c.id + " -- echo restarting"
+		approve := "echo yes | pawl approve " + c.id + " --by alice --role " + c.role
+		d.run("(" + run + "; " + approve + ") || true")
+		if printed := d.run(run + " 2> /dev/null || true"); (printed == "restarting\n") != c.runs {
+			t.Errorf("%+v printed %q", c, printed)
+		}
+	}
+	d.wantTranscript("guides/approvals.md")
+}
+
+func TestManual_CommentsInSecretFiles(t *testing.T) {
+	t.Parallel()
+	d := &deployment{T: t, dir: t.TempDir()}
+	readList := func(text string) secret.List {
+		d.write("secrets", text)
+		return must.Value(secret.ReadList(d.dir + "/secrets"))
+	}
+	blocks := blocksIn(t, "reference/server.md", "text")
+	if list := readList(blocks[0]); len(list.Secrets) != 2 || list.StrayWord != nil {
+		t.Errorf("the first file gives %+v", list)
+	}
+	for line := range strings.Lines(blocks[1]) {
+		list := readList(line)
+		if (list.StrayWord != nil) != strings.Contains(line, "an error") || len(list.Warnings) == 0 {
+			t.Errorf("%s gives %+v", line, list)
+		}
+	}
+}
+
+func TestManual_ClientInAnotherLanguage(t *testing.T) {
+	t.Parallel()
+	needtest.Programs(t, "python3")
+	d := newGuideDir(t)
+	d.start()
+	d.setenv("PAWL_SERVER", d.url)
+	d.setenv("PAWL_TOKEN", "the-token-of-the-reader")
+	blocks := blocksIn(t, "guides/other-languages.md", "python")
+	d.write("client.py", blocks[0])
+	d.write("outcomes.txt", blocks[1])
+	d.write("try.py", `
+import client
+
+def twice(grant, outcome):
+    calls = []
+    def call_provider(key, details, timeout):
+        calls.append(details)
+        return eval(outcome)
+    intent = {"kind": "refund.create", "details": {"order": grant}}
+    client.post("/v1/grants", {"id": grant, "for": {"principal": "bob"}, "intent": intent})
+    print(client.run(grant, call_provider)["status"], client.run(grant, call_provider)["status"], len(calls))
+
+for n, outcome in enumerate([*open("outcomes.txt"), "1 / 0"]):
+    twice(str(n), outcome)
+
+def without_permit(path, *rest, post=client.post):
+    status, body = post(path, *rest)
+    if path.endswith(late):
+        body.get("task", {}).pop("call_within_ms", None)
+    return status, body
+
+client.post = without_permit
+for late in ("tasks",), ("tasks", "confirm"):
+    twice(late[-1], '{"status": "succeeded"}')
+`)
+	const want = "succeeded 409 1\nfailed 409 1\nunknown 409 1\nunknown 409 1\nsucceeded 409 1\nadmitted 409 0\n"
+	if got := d.run("python3 try.py"); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
