@@ -22,7 +22,6 @@ func TestLintersAndTypes(t *testing.T) {
 		node+"/bin/node", "--run", "check"))
 }
 
-// Each piece of code in the guide is from the example that the guide links to last.
 func TestGuideQuotesClaudesSettings(t *testing.T) {
 	compact := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	guide := read(t, "../../docs/guides/agent-frameworks.md")
@@ -32,6 +31,7 @@ func TestGuideQuotesClaudesSettings(t *testing.T) {
 	}
 }
 
+// Each piece of code in the guide is from the example that the guide links to last.
 func TestGuideQuotesTheExamples(t *testing.T) {
 	parts := regexp.MustCompile("(?s)\\]\\(../../examples/agents/(\\S+?)\\)|```(?:python|ts)\n(.*?)```")
 	file, checked := "", 0
