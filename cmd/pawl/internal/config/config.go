@@ -176,7 +176,7 @@ type Notify struct {
 	Format         Format            `yaml:"format,omitempty" empty:"ok" help:"Use json for applications. The slack, mattermost, and teams formats send a chat message, and need no secret_file. The default is json."`
 	Link           string            `yaml:"link,omitempty" empty:"ok" help:"The URL for reviewing an approval request, with {id} as a placeholder for its operation ID. The default is the request's console page."`
 	SecretFile     string            `yaml:"secret_file,omitempty" help:"The file containing the Standard Webhooks signing secret. During rotation, it can contain both secrets, one per line."`
-	Events         []Event           `yaml:"events,omitempty" help:"The events to send. The default omits failed, and also request_expiring for the json format, or settled for chat formats."`
+	Events         []Event           `yaml:"events,omitempty" help:"The events to send. The default is all, except failed, and except request_expiring for the json format or settled for chat formats."`
 	AllowAddresses []string          `yaml:"allow_addresses,omitempty" help:"Private addresses that the receiver may have, such as 10.0.0.0/8. A receiver at any other address must be public, and use HTTPS."`
 	Proxy          string            `yaml:"proxy,omitempty" empty:"ok" help:"The proxy URL for notifications, such as http://proxy.internal:3128. By default, no proxy is used, even if HTTPS_PROXY is set."`
 }
