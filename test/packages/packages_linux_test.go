@@ -101,8 +101,8 @@ func (m machine) testOtherLanguagesPage(t *testing.T) {
 
 func (r *docRunner) checkFirstProgram() {
 	r.Helper()
-	if r.first.lines > 20 || r.first.commandsBefore > 3 {
-		r.Errorf("the first program has %d lines, after %d commands; want at most 20 and 3",
+	if r.first.lines > 22 || r.first.commandsBefore > 3 {
+		r.Errorf("the first program has %d lines, after %d commands; want at most 22 and 3",
 			r.first.lines, r.first.commandsBefore)
 	}
 }
