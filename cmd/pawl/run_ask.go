@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
@@ -55,16 +56,12 @@ func (c *runCommand) addCommandToIntent() error {
 // approved for a different command.
 func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request) error {
 	if !c.Ask {
-		err := c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
-		if err == nil && c.Grant != "" {
-			c.warnOfOtherDirectory(ctx, b, r.Caller)
-		}
-		return err
+		return c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
 	}
 	body := api.Ask{ID: c.Grant, Intent: *r.Intent, Why: c.Why, From: r.From, Directory: directoryLabel()}
 	waiting, err := c.submitRequest(ctx, b, &body)
 	if err == nil || driver.ClassOf(err) == driver.ErrPending {
-		c.warnOfOtherDirectory(ctx, b, r.Caller)
+		c.checkDirectory(ctx, b, r.Caller)
 	}
 	if driver.ClassOf(err) != driver.ErrPending {
 		return c.explainMissingRule(err, c.Kind)
@@ -99,14 +96,22 @@ func directoryLabel() string {
 	return rules.ToolLabel(directory)
 }
 
-// warnOfOtherDirectory warns if the grant's open request shows approvers another directory. That isn't an error,
-// because a job can be retried on another runner.
-func (c *runCommand) warnOfOtherDirectory(ctx context.Context, b backend, caller *api.Caller) {
+// checkDirectory reads the grant's request for warnOfOtherDirectory. The run doesn't depend on that read.
+func (c *runCommand) checkDirectory(ctx context.Context, b backend, caller *api.Caller) {
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	review, err := b.Review(ctx, c.Grant, caller)
+	if err == nil {
+		warnOfOtherDirectory(review)
+	}
+}
+
+// warnOfOtherDirectory warns if an open request shows approvers another directory. That isn't an error, because a job
+// can be retried on another runner.
+func warnOfOtherDirectory(review approvals.Review) {
 	isOpen := review.Status == rules.RequestWaiting || review.Status == rules.RequestApproved
-	if here := directoryLabel(); err == nil && isOpen && review.Directory != "" && review.Directory != here {
+	here := directoryLabel()
+	if isOpen && review.Directory != "" && review.Directory != here {
 		display.Warn(fmt.Sprintf("approvers see the directory %q for this request, but the command runs in %q",
 			review.Directory, here))
 	}
@@ -168,6 +173,7 @@ func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id str
 		return err
 	}
 	if !c.hasDifferentCommand(review.Details) {
+		warnOfOtherDirectory(review)
 		return nil
 	}
 	const text = "the approvers approved another command as %q, so this run started nothing; " +
