@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { text as read } from "node:stream/consumers";
 import { test } from "node:test";
-import { desktop, keyboard, listen, long, open, phone, says } from "./browser.js";
+import { blockUpdates, desktop, keyboard, listen, long, open, phone, says } from "./browser.js";
 
 // sample returns all conditions. They don't concern a proxy, so behind nginx, only make long has more than the first.
 const sample = conditions => process.env.NGINX && !long ? conditions.slice(0, 1) : conditions;
@@ -59,6 +59,7 @@ for (const javaScriptEnabled of sample([true, false])) {
     const { page, go, url, origin, answers } = await open(t, { javaScriptEnabled });
     const approve = tab => tab.getByRole("button", { name: "Approve" });
     const stale = await page.context().newPage();
+    await blockUpdates(stale);
     await stale.goto(url("requests/{payout}"));
     await go("");
     await go("requests/{payout}");
@@ -74,6 +75,7 @@ for (const javaScriptEnabled of sample([true, false])) {
     await page.goBack();
     await says(page, "You approved this");
     assert.equal(await approve(page).count(), 0);
+    if (javaScriptEnabled) await says(stale, "may be out of date");
     await approve(stale).press("Enter");
     await says(stale, "You approved payout");
     assert.deepEqual(await answers("payout"), ["dana yes", "bob yes"]);
@@ -122,4 +124,26 @@ test("the inbox keeps up to date, and says if it can't", async t => {
   await says(page, "2 requests are waiting");
   await page.context().setOffline(true);
   await says(page, "may be out of date");
+});
+
+test("a paused page requests no updates until it resumes", async t => {
+  const { page, go, origin } = await open(t);
+  await page.clock.install();
+  await go("");
+  await page.getByRole("button", { name: "Pause updates" }).click();
+  await page.evaluate(() => {
+    const { fetch } = window;
+    window.updates = 0;
+    window.fetch = (...args) => {
+      window.updates++;
+      return fetch(...args);
+    };
+  });
+  await page.clock.runFor(60_000);
+  assert.equal(await page.evaluate(() => window.updates), 0);
+
+  await fetch(origin + "/ask-again", { method: "POST" });
+  await page.getByRole("button", { name: "Resume updates" }).click();
+  await page.clock.runFor(5000);
+  await says(page, "2 requests are waiting");
 });

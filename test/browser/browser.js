@@ -52,6 +52,12 @@ export async function open(t, options, stories = "") {
 
 export const says = (page, text) => page.getByText(text).first().waitFor();
 
+// blockUpdates keeps a tab stale, as a network outage would. Its links and forms still work. Call it before the page
+// loads: "Pause updates" doesn't stop an update that is already under way.
+export function blockUpdates(page) {
+  return page.route("**", route => route.request().resourceType() === "fetch" ? route.abort() : route.continue());
+}
+
 // keyboard uses a page with Tab, Enter, and typing alone.
 export function keyboard(page) {
   async function reach(name) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import axe from "axe-core";
-import { desktop, long, open, phone, says, screenshot } from "./browser.js";
+import { blockUpdates, desktop, long, open, phone, says, screenshot } from "./browser.js";
 
 const pages = {
   "": "4 requests are waiting for you",
@@ -90,9 +90,9 @@ for (const [stories, list, javaScriptEnabled] of runs) test(`${stories} pages, J
 test("a month of requests, and decisions that come too late", async t => {
   const { page, go, url, origin } = await open(t, {}, "month");
   const wrong = [];
+  await blockUpdates(page);
   for (const [name, button, text] of [["open-1", "Approve", "had already approved"], ["open-2", "Deny", "stop the request"]]) {
     await go(`requests/{${name}}`);
-    await page.getByRole("button", { name: "Pause updates" }).click();
     const headers = { Authorization: "Bearer carol" };
     const { seen } = await (await fetch(`${origin}/v1/approvals/${name}`, { headers })).json();
     await fetch(`${origin}/v1/answers`, { method: "POST", headers, body: JSON.stringify({ seen, approve: true }) });
@@ -100,6 +100,7 @@ test("a month of requests, and decisions that come too late", async t => {
     await says(page, text);
     wrong.push(...await inspect(page, `month late ${button}`));
   }
+  await page.unrouteAll();
   await page.request.post(url("sign-in"), { form: { token: "root" } });
   for (const address of ["health", "requests", ...(long || process.env.PAWL_SCREENSHOTS ? ["operations", "operations/{denied}", "admin-log", "grants"] : [])]) {
     await go(address);
