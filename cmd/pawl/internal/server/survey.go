@@ -92,7 +92,7 @@ func (p *process) updateSurvey() {
 		switch {
 		case surveyed.CanBeMet:
 		case !found.DirectOnly:
-			p.warn(unsatisfiableRuleWarning(r, maxApprovals))
+			p.warn(unsatisfiableRuleWarning(r, maxApprovals, s.desk.People().Domain()))
 		case p.latestConfig.HasClients():
 			p.warn("no client has the approve permission, so approvers need direct access to the store; " +
 				"to let them use the server, add approve to their rights")
@@ -186,13 +186,15 @@ func (s surveyor) surveyRule(r desk.ResolvedRule) (_ SurveyedRule, maxApprovals 
 	return surveyed, maxApprovals
 }
 
-func unsatisfiableRuleWarning(r desk.ResolvedRule, maxApprovals int) string {
+func unsatisfiableRuleWarning(r desk.ResolvedRule, maxApprovals int, peopleDomain string) string {
 	needs := "the approve permission for that kind"
 	if r.Role != "" {
 		needs = fmt.Sprintf("the role %q and %s", r.Role, needs)
 	}
 	if r.OnlyAsker {
 		needs += ", with a personal token or a sign-in"
+	} else if peopleDomain != "" && !r.SelfApproval {
+		needs += fmt.Sprintf(", with an address at %s (which people_domain requires)", peopleDomain)
 	}
 	if maxApprovals == 0 {
 		return fmt.Sprintf("the rule %q can never be met here: no one has %s; correct the rule, or add approvers",

@@ -54,6 +54,14 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 		"two groups":     {login + twoLeads, "sign_in:login groups:[staff lead] tenants:[]", ""},
 		"no role":        {staff + twoLeads, "", `no one has the role "lead"`},
 		"role of group":  {staff + twoLeads + "roles: {lead: [staff, g-17]}", "sign_in:login groups:[staff] any_tenant:true", ""},
+		"no address": {
+			bob + "approvals: [{kind: pay}]\npeople_domain: example.com",
+			"", "with an address at example.com",
+		},
+		"one address": {
+			bob + dora + twoLeads + "people_domain: example.com\npeople: {bob: {other_names: [bob@example.com]}}",
+			"person:bob credential:bob tenants:[]", "with an address at example.com",
+		},
 		"central team": {
 			staff + twoLeads +
 				"people: {nina: {tenant: hq, roles: [lead], answers_for: [a]}, al: {tenant: a, roles: [lead]}}",
