@@ -53,7 +53,7 @@ export async function open(t, options, stories = "") {
 export const says = (page, text) => page.getByText(text).first().waitFor();
 
 // blockUpdates keeps a tab stale, as a network outage would. Its links and forms still work. Call it before the page
-// loads: "Pause updates" doesn't stop an update that is already under way.
+// loads: "Pause updates" doesn't stop an update that is already in flight.
 export function blockUpdates(page) {
   return page.route("**", route => route.request().resourceType() === "fetch" ? route.abort() : route.continue());
 }
