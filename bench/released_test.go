@@ -23,7 +23,7 @@ type rateFunc func(callers int) float64
 // Each runs in its own process, on its own database.
 func BenchmarkReleased(b *testing.B) {
 	server := startPostgres(b)
-	released, current := buildRates(b, releasedtest.Sixth)
+	released, current := buildRates(b, releasedtest.Seventh)
 	progress("| relative to the last release | 1 caller | 64 callers |")
 	for _, earlier := range []int{100, 10_000} {
 		url := fillStore(b, current, newSQLiteURL(b), earlier)

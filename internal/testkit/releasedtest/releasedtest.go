@@ -37,11 +37,13 @@ const (
 	Fifth Release = "b0e2633872b1de4272d4e6f635661839de71bda9"
 	// Sixth, version 1.1, adds declared outcomes, provider IDs of pending actions, and the withdrawal of tool calls.
 	Sixth Release = "f60a208cd7795dd670c5dd8a87b22f034660c8ae"
+	// Seventh, version 1.2, adds signed grants in the packages, chat channels, the people domain, and start_at_once.
+	Seventh Release = "3357e0159186c791a7efc671b8bf8e7d1f96fcba"
 )
 
 // Releases returns all releases, oldest first.
 func Releases() []Release {
-	return []Release{First, Second, Third, Fourth, Fifth, Sixth}
+	return []Release{First, Second, Third, Fourth, Fifth, Sixth, Seventh}
 }
 
 // AtLeast reports whether r is the release first or a later one.
