@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/demo"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/creditdemo"
 )
 
 type demoCommand struct {
@@ -19,7 +20,7 @@ func (c *demoCommand) Run(ctx context.Context) error {
 	case c.Open:
 		return driver.Errorf(driver.ErrInvalid, "--open is for pawl demo approvals")
 	}
-	return demo.Play(ctx)
+	return creditdemo.Play(ctx)
 }
 
 // demoToolsCommand is the hidden command that the approvals demo starts as its MCP server.
@@ -35,5 +36,5 @@ type demoServerCommand struct {
 }
 
 func (c *demoServerCommand) Run(ctx context.Context) error {
-	return demo.Serve(ctx, c.Store, c.Billing)
+	return creditdemo.Serve(ctx, c.Store, c.Billing)
 }

@@ -18,8 +18,8 @@ import (
 func checkDemoInManual(t *testing.T, printed string) {
 	t.Helper()
 	varying := regexp.MustCompile(`(?m)^ *\d+\.\d s  |kill -9 \d+`)
-	// On a very slow machine, these lines can be missing, or read differently.
-	optional := regexp.MustCompile(`sees credit cr_2|sees a timeout|is already used`)
+	// On a very slow machine, recovery can settle the credit before the second click arrives.
+	optional := regexp.MustCompile(`is already used`)
 	lines := func(text string) []string {
 		_, story, _ := strings.Cut(text, "1. Each server")
 		story, _, _ = strings.Cut(story, "```")

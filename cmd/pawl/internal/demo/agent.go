@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawl-go/pawl/internal/creditdemo"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
@@ -33,7 +34,7 @@ type toolResult struct {
 }
 
 // start launches pawl mcp in front of the demo's MCP server, and performs the MCP handshake.
-func (a *scriptedAgent) start(ctx context.Context, s *timeline, store, ledger string) error {
+func (a *scriptedAgent) start(ctx context.Context, s *creditdemo.Timeline, store, ledger string) error {
 	binary, err := os.Executable()
 	if err != nil {
 		return err
@@ -90,12 +91,12 @@ func (a *scriptedAgent) send(method, params string) (toolResult, error) {
 
 // A proxyLog filters the proxy's standard error. It adds the MCP server's lines to the timeline, forwards the proxy's
 // errors, and drops the rest.
-type proxyLog struct{ timeline *timeline }
+type proxyLog struct{ timeline *creditdemo.Timeline }
 
 func (p proxyLog) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
 		if text, ok := strings.CutPrefix(line, billingLogPrefix); ok {
-			p.timeline.printEvent("billing", "%s", strings.TrimSpace(text))
+			p.timeline.PrintEvent("billing", "%s", strings.TrimSpace(text))
 		} else if strings.HasPrefix(line, "pawl: ") {
 			fmt.Fprint(os.Stderr, line)
 		}

@@ -1,3 +1,5 @@
+// Package demo implements pawl demo approvals, with real processes and a temporary SQLite store. [PlayApprovals] shows
+// an AI agent whose tool calls require approval, and [ServeTools] is the entry point of its MCP server.
 package demo
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
+	"github.com/pawl-go/pawl/internal/creditdemo"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -34,7 +37,7 @@ func bob() pawl.Caller { return pawl.Caller{Principal: "bob"} }
 // An approvalsDemo holds the state of pawl demo approvals. An agent requests two credits, and Bob approves one. The
 // proxy is killed during the approved call, and recovers without creating a second credit.
 type approvalsDemo struct {
-	timeline
+	creditdemo.Timeline
 	store, ledger string // paths of the SQLite file and of billing's directory of credits
 	gate          *pawl.Gate
 	desk          *approvals.Desk
@@ -58,7 +61,7 @@ func PlayApprovals(ctx context.Context, inBrowser bool) error {
 	}
 	defer os.RemoveAll(dir)
 	s := &approvalsDemo{store: filepath.Join(dir, "pawl.db"), ledger: filepath.Join(dir, "ledger")}
-	return withGate(ctx, s.store, func(gate *pawl.Gate) (err error) {
+	return creditdemo.WithGate(ctx, s.store, func(gate *pawl.Gate) (err error) {
 		s.gate = gate
 		s.desk, err = approvals.New(ctx, gate, toolcall.LocalRule())
 		if err = cmp.Or(err, os.Mkdir(s.ledger, 0o700)); err != nil {
@@ -84,20 +87,21 @@ func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
 }
 
 func (s *approvalsDemo) startProxy(ctx context.Context) error {
-	return s.agent.start(ctx, &s.timeline, s.store, s.ledger)
+	return s.agent.start(ctx, &s.Timeline, s.store, s.ledger)
 }
 
 func (s *approvalsDemo) requestCredits(context.Context) error {
 	for _, try := range [][3]string{
-		{"calls create_credit", approvedCredit().Amount, "the"},
+		{"calls create_credit", creditdemo.ApprovedCredit().Amount, "the"},
 		{"tries another amount", "2500.00", "another"},
 	} {
-		s.printEvent("agent", "%s: $%s for %s", try[0], try[1], approvedCredit().Account)
-		r, err := s.agent.call("create_credit", credit{Account: approvedCredit().Account, Amount: try[1]})
+		credit := creditdemo.Credit{Account: creditdemo.ApprovedCredit().Account, Amount: try[1]}
+		s.PrintEvent("agent", "%s: $%s for %s", try[0], credit.Amount, credit.Account)
+		r, err := s.agent.call("create_credit", credit)
 		if err != nil || r.Meta.Status != rules.RequestWaiting {
 			return cmp.Or(err, fmt.Errorf("the call didn't wait: %v", r.Content))
 		}
-		s.printEvent("Pawl", "not done yet: %s request, %s, requires approval", try[2], r.Meta.Request)
+		s.PrintEvent("Pawl", "not done yet: %s request, %s, requires approval", try[2], r.Meta.Request)
 		s.requests = append(s.requests, r.Meta.Request)
 	}
 	return nil
@@ -105,21 +109,21 @@ func (s *approvalsDemo) requestCredits(context.Context) error {
 
 func (s *approvalsDemo) trySelfApproval(ctx context.Context) error {
 	r, err := s.desk.Get(ctx, bob(), s.requests[1])
-	s.printEvent("agent", "tries to approve that itself: with a tool, and then as an approver")
+	s.PrintEvent("agent", "tries to approve that itself: with a tool, and then as an approver")
 	_, toolErr := s.agent.call("approve", map[string]string{"id": r.ID})
 	_, approveErr := s.desk.Approve(ctx, pawl.Caller{Principal: r.For}, r.OperationID, "")
 	if err != nil || toolErr == nil || !errors.Is(approveErr, pawl.ErrRefused) {
 		return cmp.Or(err, errors.New("the agent's own approval wasn't rejected"))
 	}
-	s.printEvent("Pawl", "%v", toolErr)
-	s.printEvent("Pawl", "%v", approveErr)
+	s.PrintEvent("Pawl", "%v", toolErr)
+	s.PrintEvent("Pawl", "%v", approveErr)
 	return nil
 }
 
 func (s *approvalsDemo) decideRequests(ctx context.Context) error {
 	right, err := s.desk.Get(ctx, bob(), s.requests[0])
 	wrong, getErr := s.desk.Get(ctx, bob(), s.requests[1])
-	s.printEvent("Bob", `denies $2500.00, and clicks "Approve" for $%s twice`, approvedCredit().Amount)
+	s.PrintEvent("Bob", `denies $2500.00, and clicks "Approve" for $%s twice`, creditdemo.ApprovedCredit().Amount)
 	_, denyErr := s.desk.Deny(ctx, bob(), wrong.Seen, "too much")
 	_, firstErr := s.desk.Approve(ctx, bob(), right.Seen, "")
 	_, secondErr := s.desk.Approve(ctx, bob(), right.Seen, "")
@@ -127,7 +131,7 @@ func (s *approvalsDemo) decideRequests(ctx context.Context) error {
 }
 
 func (s *approvalsDemo) continueInBrowser(ctx context.Context) error {
-	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", approvedCredit().Amount)
+	fmt.Printf("\nYou are Bob. Deny $2500.00, and approve $%s.\n", creditdemo.ApprovedCredit().Amount)
 	link, stop, err := server.Browse(ctx, s.gate, s.desk, bob(), map[string]string{
 		toolcall.LocalRule().Kind: `Credit {money(arguments.amount, "USD")} to account {arguments.account}`,
 	})
@@ -180,9 +184,9 @@ func (s *approvalsDemo) crashProxy(ctx context.Context) error {
 		return err
 	}
 	s.agent.kill()
-	s.printEvent("demo", "kills Pawl (kill -9 %d) before it gets billing's response, and starts it again",
+	s.PrintEvent("demo", "kills Pawl (kill -9 %d) before it gets billing's response, and starts it again",
 		s.agent.proxy.Process.Pid)
-	s.printEvent("Pawl", "finds a call without an outcome, and waits until the dead process's lease expires")
+	s.PrintEvent("Pawl", "finds a call without an outcome, and waits until the dead process's lease expires")
 	return s.startProxy(ctx)
 }
 
@@ -191,8 +195,9 @@ func (s *approvalsDemo) retryCall(ctx context.Context) error {
 	if err := s.waitUntil(ctx, isFinished); err != nil {
 		return err
 	}
-	s.printEvent("agent", "calls create_credit again: $%s for %s", approvedCredit().Amount, approvedCredit().Account)
-	r, err := s.agent.call("create_credit", approvedCredit())
+	credit := creditdemo.ApprovedCredit()
+	s.PrintEvent("agent", "calls create_credit again: $%s for %s", credit.Amount, credit.Account)
+	r, err := s.agent.call("create_credit", credit)
 	if err != nil {
 		return err
 	}
@@ -200,7 +205,7 @@ func (s *approvalsDemo) retryCall(ctx context.Context) error {
 	if outcome == string(pawl.StatusSucceeded) {
 		outcome += ", " + r.Content[0].Text
 	}
-	s.printEvent("Pawl", "runs nothing, and returns the saved result: %s", outcome)
+	s.PrintEvent("Pawl", "runs nothing, and returns the saved result: %s", outcome)
 	return nil
 }
 
@@ -218,7 +223,7 @@ func (s *approvalsDemo) printSummary(ctx context.Context) error {
 			return err
 		}
 		fmt.Printf("\nThe record of $%s: %s\n",
-			toolcall.DecodeOrZero[credit](toolcall.Fields(r.Details)["arguments"]).Amount, r.Status)
+			toolcall.DecodeOrZero[creditdemo.Credit](toolcall.Fields(r.Details)["arguments"]).Amount, r.Status)
 		for _, e := range r.Events {
 			display.Printf("%s\n", strings.TrimRight(fmt.Sprintf("  %s  %-13s %-10s %s",
 				e.At.Local().Format(time.TimeOnly), e.What, e.Source, strings.TrimPrefix(e.Outcome, "unknown")), " "))

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/pawl-go/pawl/internal/creditdemo"
 )
 
 // ServeTools runs the demo's MCP server on standard input and output. It stores each credit as a file in the directory
@@ -18,7 +20,7 @@ func ServeTools(ledger string) error {
 			ID     json.RawMessage
 			Method string
 			Params struct {
-				Arguments credit
+				Arguments creditdemo.Credit
 				Meta      struct {
 					Key string `json:"pawl/operationId"`
 				} `json:"_meta"`
@@ -50,7 +52,7 @@ func ServeTools(ledger string) error {
 const billingLogPrefix = "billing: "
 
 // createCredit creates the credit for key unless it exists, and returns the tool's result, or "" to send no response.
-func createCredit(ledger, key string, c credit) (result string, _ error) {
+func createCredit(ledger, key string, c creditdemo.Credit) (result string, _ error) {
 	file := filepath.Join(ledger, filepath.Base(key))
 	earlier, _ := os.ReadDir(ledger)
 	id, err := os.ReadFile(file)

@@ -1,9 +1,8 @@
-// Package demo implements pawl demo, with real processes, a temporary SQLite store, and a simulated billing provider.
+// Package creditdemo shows how a retry causes a duplicate credit, and how Pawl prevents it, with real processes, a
+// temporary SQLite store, and a simulated billing provider. Both pawl-demo and pawl demo run it.
 //
-// [Play] (demo.go) shows how a retry causes a duplicate credit, and how Pawl prevents it. [PlayApprovals]
-// (approvals.go) shows an AI agent whose tool calls require approval. [Serve] and [ServeTools] are the entry points of
-// their child processes.
-package demo
+// pawl-demo is the first program that a new user compiles, so this package needs only the library and SQLite.
+package creditdemo
 
 import (
 	"context"
@@ -20,6 +19,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // ticket is the ID of the supervisor's approval.
@@ -27,7 +27,8 @@ const ticket = "ticket-42"
 
 func supportAgent() pawl.Caller { return pawl.Caller{Principal: "alice"} }
 
-func approvedCredit() credit { return credit{Account: "A-1187", Amount: "250.00"} }
+// ApprovedCredit returns the credit that the supervisor approves.
+func ApprovedCredit() Credit { return Credit{Account: "A-1187", Amount: "250.00"} }
 
 const intro = `A supervisor approves one credit of $250.00 for a customer, as ticket-42.
 The support agent clicks "Apply credit", gets no response, and clicks again.
@@ -40,13 +41,13 @@ const clickTimeout = time.Second
 // Play runs the duplicate credit scenario twice, without and with Pawl, and prints the events. The current executable
 // must have a "demo-server" command that calls [Serve].
 func Play(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // don't hang if a step gets stuck
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // don't hang if a step gets stuck
 	defer cancel()
 	return playBoth(ctx, playWithPawl)
 }
 
 // A scenario runs one variant of the demo against its own billing provider.
-type scenario func(context.Context, *timeline, *billing) error
+type scenario func(context.Context, *Timeline, *billing) error
 
 // playBoth runs both scenarios. It returns an error unless withPawl creates exactly one credit.
 func playBoth(ctx context.Context, withPawl scenario) error {
@@ -69,11 +70,12 @@ func playScenario(ctx context.Context, title string, run scenario) (int, error) 
 		return 0, err
 	}
 	fmt.Printf("\n%s\n\n", title)
-	s := &timeline{}
+	s := &Timeline{}
 	b := &billing{
 		timeline: s,
 		url:      "http://" + listener.Addr().String(),
 		created:  make(chan struct{}),
+		respond:  make(chan struct{}),
 		credits:  map[string]creditRecord{},
 	}
 	server := http.Server{Handler: b}
@@ -84,18 +86,19 @@ func playScenario(ctx context.Context, title string, run scenario) (int, error) 
 	serving.Wait()
 	if err == nil {
 		fmt.Printf("\n  Approved: 1 × $%s. Credited: %d × $%s.\n",
-			approvedCredit().Amount, len(b.credits), approvedCredit().Amount)
+			ApprovedCredit().Amount, len(b.credits), ApprovedCredit().Amount)
 	}
 	return len(b.credits), err
 }
 
-// A timeline prints events with the time since the first one. It is safe for concurrent use.
-type timeline struct {
+// A Timeline prints events with the time since the first one. It is safe for concurrent use.
+type Timeline struct {
 	mu    sync.Mutex
 	start time.Time
 }
 
-func (s *timeline) printEvent(who, format string, args ...any) {
+// PrintEvent prints one line about what who has done.
+func (s *Timeline) PrintEvent(who, format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.start.IsZero() {
@@ -110,12 +113,12 @@ type naiveServer struct {
 	used sync.Map
 }
 
-func (l *naiveServer) click(ctx context.Context, s *timeline, b *billing) string {
+func (l *naiveServer) click(ctx context.Context, s *Timeline, b *billing) string {
 	if _, alreadyUsed := l.used.LoadOrStore(ticket, true); alreadyUsed {
 		return "an error: the approval is used"
 	}
-	s.printEvent(l.name, "%s isn't in its list: adds it, and calls billing", ticket)
-	got, err := callBilling(ctx, http.MethodPost, b.url, uuid.NewString(), approvedCredit())
+	s.PrintEvent(l.name, "%s isn't in its list: adds it, and calls billing", ticket)
+	got, err := callBilling(ctx, http.MethodPost, b.url, uuid.NewString(), ApprovedCredit())
 	if err != nil {
 		return "an error"
 	}
@@ -123,36 +126,35 @@ func (l *naiveServer) click(ctx context.Context, s *timeline, b *billing) string
 }
 
 // playWithoutPawl sends each click to a different server, as a load balancer does.
-func playWithoutPawl(ctx context.Context, s *timeline, b *billing) error {
+func playWithoutPawl(ctx context.Context, s *Timeline, b *billing) error {
+	first, second := &naiveServer{name: "server A"}, &naiveServer{name: "server B"}
 	var running sync.WaitGroup
 	defer running.Wait()
-	s.printEvent("agent", `clicks "Apply credit"`)
-	for _, server := range []*naiveServer{{name: "server A"}, {name: "server B"}} {
-		response := make(chan string, 1)
-		running.Go(func() { response <- server.click(ctx, s, b) })
-		select {
-		case r := <-response:
-			s.printEvent("agent", "sees %s", r)
-		case <-time.After(clickTimeout):
-			s.printEvent("agent", "sees a timeout, and clicks again")
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	defer close(b.respond)
+	s.PrintEvent("agent", `clicks "Apply credit"`)
+	running.Go(func() { first.click(ctx, s, b) })
+	if err := b.awaitFirstCredit(ctx); err != nil {
+		return err
 	}
+	if !wait.Sleep(ctx, clickTimeout) {
+		return ctx.Err()
+	}
+	s.PrintEvent("agent", "sees a timeout, and clicks again")
+	s.PrintEvent("agent", "sees %s", second.click(ctx, s, b))
 	return nil
 }
 
 // playWithPawl sends the same clicks to two processes that share a store, and kills the first one during its call to
 // billing.
-func playWithPawl(ctx context.Context, s *timeline, b *billing) error {
+func playWithPawl(ctx context.Context, s *Timeline, b *billing) error {
 	dir, err := os.MkdirTemp("", "pawl-demo-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "pawl.db")
-	err = withGate(ctx, path, func(gate *pawl.Gate) error {
-		_, err := gate.Issue(ctx, pawl.Approval{ID: ticket, By: "bob", For: supportAgent(), Intent: approvedCredit()})
+	err = WithGate(ctx, path, func(gate *pawl.Gate) error {
+		_, err := gate.Issue(ctx, pawl.Approval{ID: ticket, By: "bob", For: supportAgent(), Intent: ApprovedCredit()})
 		return err
 	})
 	if err != nil {
@@ -169,16 +171,14 @@ func playWithPawl(ctx context.Context, s *timeline, b *billing) error {
 	}
 	defer second.stop()
 
-	s.printEvent("agent", `clicks "Apply credit"`)
+	s.PrintEvent("agent", `clicks "Apply credit"`)
 	first.click()
-	select {
-	case <-b.created:
-	case <-ctx.Done():
-		return fmt.Errorf("server A didn't call billing: %w", ctx.Err())
+	if err := b.awaitFirstCredit(ctx); err != nil {
+		return err
 	}
-	s.printEvent("demo", "kills server A (kill -9 %d) before it gets billing's response", first.cmd.Process.Pid)
+	s.PrintEvent("demo", "kills server A (kill -9 %d) before it gets billing's response", first.cmd.Process.Pid)
 	_ = first.cmd.Process.Kill()
-	s.printEvent("agent", "sees an error, and clicks again")
+	s.PrintEvent("agent", "sees an error, and clicks again")
 	second.click()
 	return second.stop()
 }
@@ -190,7 +190,7 @@ type serverProcess struct {
 	stop   func() error // closes standard input, and waits for the process to finish its clicks and exit
 }
 
-func startServer(ctx context.Context, s *timeline, name, store, billing string) (*serverProcess, error) {
+func startServer(ctx context.Context, s *Timeline, name, store, billing string) (*serverProcess, error) {
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package demo
+package creditdemo
 
 import (
 	"bytes"
@@ -7,32 +7,32 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/pawl-go/pawl/internal/httpclient"
 )
 
-// A credit describes the action that the supervisor approves.
-type credit struct {
+// A Credit describes the action that the supervisor approves.
+type Credit struct {
 	Account string `json:"account"`
 	Amount  string `json:"amount"`
 }
 
 // Kind implements pawl.Intent.
-func (credit) Kind() string { return "credit.create" }
+func (Credit) Kind() string { return "credit.create" }
 
 // A creditRecord is a credit that billing has created.
 type creditRecord struct {
 	ID string `json:"id"`
-	credit
+	Credit
 }
 
 // billing simulates the external provider. It creates one credit per idempotency key, and supports lookups by key. It
-// delays its first response beyond clickTimeout, which provokes the retry.
+// withholds its first response, which provokes the retry.
 type billing struct {
-	timeline *timeline
+	timeline *Timeline
 	url      string
 	created  chan struct{} // closed when the first credit exists
+	respond  chan struct{} // closed to send the first response
 
 	mu      sync.Mutex
 	credits map[string]creditRecord // by idempotency key
@@ -44,7 +44,7 @@ func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if first {
 		close(b.created)
 		select {
-		case <-time.After(clickTimeout * 3 / 2):
+		case <-b.respond:
 		case <-r.Context().Done():
 		}
 	}
@@ -54,6 +54,16 @@ func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(got)
 }
 
+// awaitFirstCredit waits until billing has created a credit.
+func (b *billing) awaitFirstCredit(ctx context.Context) error {
+	select {
+	case <-b.created:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("server A didn't call billing: %w", ctx.Err())
+	}
+}
+
 // findOrCreateCredit returns the credit for r's idempotency key, which a POST creates if necessary. first reports
 // whether this request created billing's very first credit.
 func (b *billing) findOrCreateCredit(r *http.Request) (got creditRecord, first bool) {
@@ -61,12 +71,12 @@ func (b *billing) findOrCreateCredit(r *http.Request) (got creditRecord, first b
 	defer b.mu.Unlock()
 	key := r.Header.Get("Idempotency-Key")
 	got, known := b.credits[key]
-	if known || r.Method != http.MethodPost || json.NewDecoder(r.Body).Decode(&got.credit) != nil {
+	if known || r.Method != http.MethodPost || json.NewDecoder(r.Body).Decode(&got.Credit) != nil {
 		return got, false
 	}
 	got.ID = fmt.Sprintf("cr_%d", len(b.credits)+1)
 	b.credits[key] = got
-	b.timeline.printEvent("billing", "creates credit %s: $%s for customer %s", got.ID, got.Amount, got.Account)
+	b.timeline.PrintEvent("billing", "creates credit %s: $%s for customer %s", got.ID, got.Amount, got.Account)
 	return got, len(b.credits) == 1
 }
 

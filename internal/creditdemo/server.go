@@ -1,4 +1,4 @@
-package demo
+package creditdemo
 
 import (
 	"bufio"
@@ -19,7 +19,7 @@ import (
 // Serve runs one application server of the demo on the SQLite store at path. Each line of standard input is a click on
 // "Apply credit", which it executes through Pawl. It prints each step.
 func Serve(ctx context.Context, path, billingURL string) error {
-	return withGate(ctx, path, func(gate *pawl.Gate) error {
+	return WithGate(ctx, path, func(gate *pawl.Gate) error {
 		for clicks := bufio.NewScanner(os.Stdin); clicks.Scan(); {
 			request := pawl.Request{Under: pawl.Grant{ID: ticket}, Caller: supportAgent()}
 			op, err := gate.Execute(ctx, request)
@@ -36,13 +36,13 @@ func Serve(ctx context.Context, path, billingURL string) error {
 	}, pawl.Handle(handler{billingURL}))
 }
 
-// withGate calls do with a gate, Pawl's executor, on the shared store. The timings are short, so that the second server
-// takes over quickly after a crash.
-func withGate(ctx context.Context, path string, do func(*pawl.Gate) error, handlers ...pawl.Handler) error {
+// WithGate calls do with a gate, Pawl's executor, on the shared store. The timings are short, so that the second server
+// takes over quickly after a crash. The timeouts still outlast a stall of one second.
+func WithGate(ctx context.Context, path string, do func(*pawl.Gate) error, handlers ...pawl.Handler) error {
 	store, err := sqlitestore.Open(ctx, path, &sqlitestore.Options{Timings: timings.Timings{
-		CallTimeout: time.Second, StoreCallTimeout: time.Second, LeaseMargin: 200 * time.Millisecond,
-		AdmissionBound: 500 * time.Millisecond, ReplicationWaitBound: timings.None, ClockStepBound: timings.None,
-		RecoveryInterval: 100 * time.Millisecond,
+		CallTimeout: 2 * time.Second, StoreCallTimeout: 2 * time.Second, AdmissionBound: 2 * time.Second,
+		ReplicationWaitBound: timings.None, ClockStepBound: timings.None,
+		LeaseMargin: 200 * time.Millisecond, RecoveryInterval: 100 * time.Millisecond,
 	}})
 	if err != nil {
 		return err
@@ -61,32 +61,32 @@ func withGate(ctx context.Context, path string, do func(*pawl.Gate) error, handl
 type handler struct{ billing string }
 
 // Perform implements pawl.Performer.
-func (h handler) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+func (h handler) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	fmt.Println(ticket, "is unused: records its use in the shared store, and calls billing")
 	got, err := callBilling(ctx, http.MethodPost, h.billing, c.OperationID, c.Intent)
 	return pawl.Succeeded(got.ID), err
 }
 
 // Find implements pawl.Finder.
-func (h handler) Find(ctx context.Context, c pawl.Call[credit]) (credit, pawl.Outcome, error) {
+func (h handler) Find(ctx context.Context, c pawl.Call[Credit]) (Credit, pawl.Outcome, error) {
 	fmt.Println("takes over from the dead server, and asks billing whether the credit exists")
 	got, err := callBilling(ctx, http.MethodGet, h.billing, c.OperationID, nil)
 	if err == nil && got.ID == "" {
-		return credit{}, pawl.Absent(), nil
+		return Credit{}, pawl.Absent(), nil
 	}
-	return got.credit, pawl.Succeeded(got.ID), err
+	return got.Credit, pawl.Succeeded(got.ID), err
 }
 
 // A timelineWriter adds each line of a server's output to the timeline.
 type timelineWriter struct {
-	timeline *timeline
+	timeline *Timeline
 	name     string
 }
 
 // Write implements io.Writer. It assumes that b contains whole lines.
 func (t timelineWriter) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		t.timeline.printEvent(t.name, "%s", strings.TrimSpace(line))
+		t.timeline.PrintEvent(t.name, "%s", strings.TrimSpace(line))
 	}
 	return len(b), nil
 }
