@@ -9,10 +9,9 @@
 //		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead"},
 //		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead"})
 //
-// The requester, such as a user or an AI agent, calls [Desk.Ask] until it returns a grant, and passes the grant to
-// [pawl.Gate.Execute]. An approver reads the request with [Desk.List] or [Desk.Get], and calls [Desk.Approve] or
-// [Desk.Deny]. If the requester's process has exited by then, a gate with a handler for the kind starts the approved
-// action automatically, within seconds.
+// The requester, such as a user or an AI agent, calls [Desk.Run], and later reads the outcome with [Desk.Result]. An
+// approver reads the request with [Desk.List] or [Desk.Get], and calls [Desk.Approve] or [Desk.Deny]. If the requester
+// isn't waiting by then, a gate with a handler for the kind starts the approved action automatically, within seconds.
 //
 // Your application must authenticate users: this package trusts every [pawl.Caller] that it receives. Errors have the
 // classes of package pawl. If any call returns ErrUnavailable, retry it.
@@ -38,7 +37,7 @@ type opaqueDesk = core.Opaque[*desk.Desk]
 // New returns a Desk that uses the gate's store and limits. Give all instances the same rules.
 //
 // New records in the store that the rules' kinds require approval. From then on, all instances run those kinds only
-// with a grant from [Desk.Ask]. They reject idempotency keys and other grants, including unused grants issued earlier.
+// with a request's grant. They reject idempotency keys and other grants, including unused grants issued earlier.
 // Deleting the rules doesn't remove the requirement; only [Release] does.
 //
 // A store's first rule permanently locks out Pawl version 0.1, which can't enforce approvals, even while it is running.
@@ -79,7 +78,7 @@ func Release(ctx context.Context, store driver.Store, kind string) error {
 	return a.Release(ctx, kind)
 }
 
-// Request is an approval request for one action. It is the input to [Desk.Ask].
+// Request is an approval request for one action. It is the input to [Desk.Run], [Desk.Result], and [Desk.Ask].
 type Request struct {
 	// ID identifies the action within the tenant, for example by a ticket number. All calls with the same ID refer to
 	// the same request. It must not begin or end with an invisible character.
@@ -87,11 +86,12 @@ type Request struct {
 	For    pawl.Caller // the requester, who may run the action once it is approved
 	Intent pawl.Intent
 	Why    string        // the justification that approvers see; optional, at most 1 KiB
-	Wait   time.Duration // how long Ask waits for a decision; the default is not to wait
+	Wait   time.Duration // how long to wait for a decision, and in Run also for the outcome; the default is zero
 }
 
 // Ask creates an approval request, or checks the existing request with the same ID. If the request is approved, Ask
-// returns its grant, even after the action has run.
+// returns its grant, even after the action has run. Pass the grant to [pawl.ExecuteFunc] or [pawl.ExecuteTx]. If the
+// action has a handler, call [Desk.Run] instead.
 //
 // If the request expired without approval, or an operator invalidated all grants, Ask resubmits it. Earlier decisions
 // stay in its history, but no longer count. If it was approved but the action didn't start in time, Ask revokes the

@@ -6,7 +6,33 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/requester"
 )
+
+// Run requests approval for an action, performs it as [Client.Execute] does if it is approved, and returns its recorded
+// outcome. A nil error means that the action happened. Run requires the execute permission. See [approvals.Desk.Run].
+func (c *Client) Run(ctx context.Context, r approvals.Request) (pawl.Operation, error) {
+	return c.bind(r).Run(ctx)
+}
+
+// Result returns what is known about a request, and changes nothing. It requires the execute permission. See
+// [approvals.Desk.Result].
+func (c *Client) Result(ctx context.Context, r approvals.Request) (pawl.Operation, error) {
+	return c.bind(r).Result(ctx)
+}
+
+// bind returns r together with the client's calls for it.
+func (c *Client) bind(r approvals.Request) requester.Request {
+	return requester.Request{
+		ID: r.ID, For: r.For, Intent: r.Intent, Wait: r.Wait,
+		Gate: c,
+		Ask:  func(ctx context.Context) (pawl.Grant, error) { return c.Ask(ctx, r) },
+		Read: func(ctx context.Context) (requester.Review, error) {
+			review, err := c.Review(ctx, r.For, r.ID)
+			return requester.Review(review), err
+		},
+	}
+}
 
 // Ask requests approval for an action under the server's rules, and returns the grant if it is approved. While the
 // request is undecided, the error is ErrPending. Ask requires the execute permission. See [approvals.Desk.Ask].

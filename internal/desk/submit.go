@@ -239,7 +239,7 @@ func (d *Desk) resultOf(req *driver.Request, known driver.Known) error {
 	name, op := req.Use.Name, known.Operation
 	switch {
 	case !rules.SameAction(d.identity, known, req):
-		return errIDReused(name)
+		return rules.RequestIDReused(name)
 	case op != nil && op.Status != driver.Revoked:
 		return nil // the action has started, and Execute returns its operation
 	case op != nil:
@@ -258,16 +258,7 @@ func (d *Desk) resultOf(req *driver.Request, known driver.Known) error {
 	if r, err := d.rules.ruleFor(req.Intent); err == nil && r.PerDay > 0 && known.Request.After == "" {
 		hint = fmt.Sprintf("; only %d such actions a day need no approval", r.PerDay)
 	}
-	return driver.Errorf(driver.ErrPending,
-		"%q waits for approval until %s, and nothing has run; ask again with the same ID%s",
-		name, known.Request.AnswerBy.Format(time.RFC3339), hint)
-}
-
-func errIDReused(name string) error {
-	return driver.Errorf(driver.ErrKeyReused,
-		"the ID %q is in use for another intent or caller, and its action may have run; "+
-			"if that request is wrong and hasn't run, withdraw it first, and then ask as %q",
-		name, rules.NextID(name))
+	return rules.RequestPendingError(name, known.Request.AnswerBy, hint)
 }
 
 func errExpired(known driver.Known) error {
@@ -275,20 +266,8 @@ func errExpired(known driver.Known) error {
 	return rules.RequestExpiredError(known.Request.Use.Name, log[len(log)-1].Why)
 }
 
-// errRevoked returns the error for a request whose ID is permanently revoked. It suggests a new ID, except after a
-// denial.
 func errRevoked(name string, known driver.Known) error {
-	how := "was withdrawn or revoked"
-	switch last := rules.LastEntry(cmp.Or(known.Request, &driver.Request{})); last.Type {
-	case rules.EntryDenial:
-		return errRefused(rules.ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will",
-			name, last.By, cmp.Or(last.Why, "no reason given"))
-	case rules.EntryExpired:
-		how = "has expired, because " + last.Why
-	}
-	return errRefused(rules.ReasonRevoked,
-		"%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q",
-		name, how, rules.NextID(name))
+	return rules.RequestRevokedError(name, rules.LastEntry(cmp.Or(known.Request, &driver.Request{})))
 }
 
 // Withdraw cancels the user's own request and revokes its ID. It is idempotent. It returns ErrRefused if the user isn't

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -276,4 +277,35 @@ func SameAction(store driver.Identity, known driver.Known, request *driver.Reque
 func RequestExpiredError(id, why string) error {
 	return driver.Errorf(driver.ErrExpired,
 		"%q has expired, because %s; if the action is still wanted, the requester must request approval again", id, why)
+}
+
+// RequestPendingError returns the error for an approval request that awaits a decision. hint is appended to its text.
+func RequestPendingError(id string, answerBy time.Time, hint string) error {
+	return driver.Errorf(driver.ErrPending,
+		"%q waits for approval until %s, and nothing has run; ask again with the same ID%s",
+		id, answerBy.Format(time.RFC3339), hint)
+}
+
+// RequestIDReused returns the error for an approval request whose ID belongs to another intent or caller.
+func RequestIDReused(id string) error {
+	return driver.Errorf(driver.ErrKeyReused,
+		"the ID %q is in use for another intent or caller, and its action may have run; "+
+			"if that request is wrong and hasn't run, withdraw it first, and then ask as %q",
+		id, NextID(id))
+}
+
+// RequestRevokedError returns the error for an approval request whose ID is permanently revoked. last is the newest
+// entry of its log. The error suggests a new ID, except after a denial.
+func RequestRevokedError(id string, last driver.RequestEntry) error {
+	how := "was withdrawn or revoked"
+	switch last.Type {
+	case EntryDenial:
+		return Refused(ReasonRevoked, "%q was denied by %q: %q; nothing ran under this ID, and nothing will",
+			id, last.By, cmp.Or(last.Why, "no reason given"))
+	case EntryExpired:
+		how = "has expired, because " + last.Why
+	}
+	return Refused(ReasonRevoked,
+		"%q %s; nothing ran under this ID, and nothing will; if the action is still wanted, ask as %q",
+		id, how, NextID(id))
 }
