@@ -89,6 +89,9 @@ func boundRequests(t *testing.T, call string) (all []boundRequest) {
 				if call == "GET /v1/tasks/ready" { // it needs both parameters, and must not wait for long
 					r.call += map[string]string{"kind": "&wait=0s", "wait": "&kind=credit.create"}[name]
 				}
+				if call == "GET /v1/operations" { // a key needs its caller
+					r.call += map[string]string{"key": "&for=alice", "for": "&key=order-17"}[name]
+				}
 			case "header":
 				r.headers = []string{name, text}
 			}

@@ -1,6 +1,7 @@
 package service_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -295,5 +296,42 @@ func TestCase_CA27_Kinds(t *testing.T) {
 			}
 		}
 		s.call(rootToken, "POST /v1/tasks", bodyFor("grant", "t-1"))
+	}
+}
+
+func TestKeyLookupStaysWithinLimits(t *testing.T) { // [S1]
+	s := newServer(t)
+	ofAlice := s.want(200, rootToken, "POST /v1/operations", bodyFor("key", "k", intent("x"))).str("id")
+	ofBob := s.want(200, rootToken, "POST /v1/operations", `{"under":{"key":"k"},`+asBob+`,`+intent("x")+`}`).str("id")
+	for _, c := range []struct{ token, caller, want string }{
+		{token: rootToken, caller: "for=alice&tenant=a", want: ofAlice},
+		{token: rootToken, caller: "for=bob&tenant=b", want: ofBob},
+		{token: rootToken, caller: "for=alice"},
+		{token: scopedToken, caller: "for=alice&tenant=a", want: ofAlice},
+		{token: scopedToken, caller: "for=bob&tenant=b"},
+		{token: foreignToken, caller: "for=alice&tenant=a"},
+	} {
+		r := s.want(200, c.token, "GET /v1/operations?key=k&"+c.caller, "")
+		if !strings.Contains(r.text, cmp.Or(c.want, `"operations":[]`)) {
+			t.Errorf("%.7s with %s gets %s", c.token, c.caller, r.text)
+		}
+	}
+	s.want(403, aliceToken, "GET /v1/operations?key=k", "")
+	for _, query := range []string{"key=k", "key=&for=alice", "for=alice", "key=k&for=alice&grant=k"} {
+		s.want(400, rootToken, "GET /v1/operations?"+query, "")
+	}
+}
+
+func TestOnlyItsCallerLearnsOfAnUnusedGrant(t *testing.T) { // [S1]
+	s := newServer(t)
+	s.want(201, rootToken, "POST /v1/grants", grant("t-1", "x"))
+	for body, want := range map[string]bool{
+		bodyFor("grant", "t-1"): true,
+		bodyFor("grant", "t-2"): false,
+		`{"under":{"grant":"t-1"},"caller":{"principal":"bob","tenant":"a"}}`: false,
+	} {
+		if r := s.want(404, rootToken, "POST /v1/status", body); strings.Contains(r.text, `"unused":true`) != want {
+			t.Errorf("%s gets %s", body, r.text)
+		}
 	}
 }

@@ -25,7 +25,15 @@ type statusCommand struct {
 // Run prints the operation. Like Gate.Status, it returns an error unless the action succeeded.
 func (c *statusCommand) Run(ctx context.Context) error {
 	return c.withBackend(ctx, func(b backend) error {
-		o, err := api.Await(ctx, c.Wait, func() (api.Operation, error) { return c.findStatus(ctx, b) })
+		var id string // so that each poll reads the same operation
+		o, err := api.Await(ctx, c.Wait, func() (api.Operation, error) {
+			if id != "" {
+				return b.Get(ctx, id, c.from().Caller)
+			}
+			o, err := c.findStatus(ctx, b)
+			id = o.ID
+			return o, err
+		})
 		if err != nil {
 			return err
 		}
@@ -116,33 +124,26 @@ func (c *historyCommand) Run(ctx context.Context) error {
 
 // printUnused prints the request or grant of an ID that has no operation. If there is neither, it returns notFound.
 func (c *historyCommand) printUnused(ctx context.Context, b backend, notFound error) error {
-	r, err := c.findRequest(ctx, b)
+	unused, err := c.findUnused(ctx, b)
 	if err != nil {
 		return err
 	}
-	if r.ID != "" {
-		if err := checkForFlag(c.ID, c.For, r.For); err != nil {
-			return err
-		}
+	if !unused.exists() {
+		return notFound
+	}
+	if err := checkForFlag(c.ID, c.For, unused.principal()); err != nil {
+		return err
+	}
+	if r := unused.request; r.ID != "" {
 		if err := c.printReview(r); err != nil {
 			return err
 		}
 		return driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", r.ID, r.Status)
 	}
-	unused, err := b.UnusedGrants(ctx, api.GrantFilter{ID: c.ID, Tenants: []string{c.Tenant}})
-	if err != nil && !rules.IsVerdict(err) && !rules.IsUnsupported(err) {
+	if err := c.printFields(unused.grant); err != nil {
 		return err
 	}
-	if len(unused.Grants) == 0 {
-		return notFound
-	}
-	if err := checkForFlag(c.ID, c.For, unused.Grants[0].Principal); err != nil {
-		return err
-	}
-	if err := c.printFields(unused.Grants[0]); err != nil {
-		return err
-	}
-	return unused.Grants[0].UnusedError()
+	return unused.grant.UnusedError()
 }
 
 type resolveCommand struct {

@@ -107,8 +107,7 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 	named := cmp.Or(r.Caller, &api.Caller{})
 	grant, granted := r.Under["grant"]
 	if !granted && named.Principal == "" {
-		return nil, errInvalid(
-			"set --for to the user that the action is for, because idempotency keys are scoped to a principal")
+		return nil, errKeyNeedsCaller()
 	}
 	if named.Principal != "" {
 		return named, nil
@@ -128,6 +127,11 @@ func (s *Session) directCaller(ctx context.Context, r api.Request) (*api.Caller,
 	return nil, rules.Refused(rules.ReasonGrant,
 		"this store has no grant %s of its own; check the ID, and add --tenant if the grant has one",
 		rules.QuoteWithHint(grant))
+}
+
+func errKeyNeedsCaller() error {
+	return errInvalid(
+		"set --for to the user that the action is for, because idempotency keys are scoped to a principal")
 }
 
 // NameCounts counts idempotency keys and approval IDs.

@@ -66,6 +66,12 @@ func (r grantRecords) operations() []driver.Operation {
 	return append([]driver.Operation{*r.own.Operation}, r.external...)
 }
 
+// isOwnFor reports whether this store has a grant or an approval request with the ID for a caller.
+func (r grantRecords) isOwnFor(caller driver.Caller) bool {
+	g, q := r.own.Grant, r.own.Request
+	return g != nil && g.For.SameIdentity(caller) || q != nil && q.For.SameIdentity(caller)
+}
+
 func (s *Session) viewGrantUses(operations []driver.Operation) api.GrantUses {
 	uses := api.GrantUses{Operations: []api.OperatorOperation{}, OtherIssuers: s.otherIssuers()}
 	for _, o := range operations {
@@ -134,6 +140,9 @@ func (s *Session) directStatus(ctx context.Context, grant string, named *api.Cal
 			err = fmt.Errorf("%w; another issuer has used the same ID: %s",
 				err, s.viewGrantUses(records.external).Describe())
 		}
+		if named == nil || named.Principal == "" || records.isOwnFor(driver.Caller(*named)) {
+			err = api.MarkUnused(err)
+		}
 		return api.Operation{}, err
 	}
 	op, err := s.selectOperation(grant, records.operations())
@@ -156,11 +165,14 @@ func (s *Session) externalStatus(
 	view := rules.View{Store: &store, Limits: s.credential.Limits}
 	visible := slices.DeleteFunc(records.external, func(o driver.Operation) bool { return !view.Visible(o, caller) })
 	uses := s.viewGrantUses(visible)
-	g, q := records.own.Grant, records.own.Request
+	isOwn := records.isOwnFor(caller)
+	if isOwn {
+		notFound = api.MarkUnused(notFound)
+	}
 	switch {
 	case len(visible) == 0: // [S1]
 		return api.Operation{}, fmt.Errorf("%w; %s", notFound, uses.Scope())
-	case g != nil && g.For.SameIdentity(caller) || q != nil && q.For.SameIdentity(caller):
+	case isOwn:
 		return api.Operation{}, fmt.Errorf("%w; another issuer has used the same ID: %s", notFound, uses.Describe())
 	}
 	return viewOperation(s.selectOperation(grant, visible))

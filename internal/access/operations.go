@@ -30,6 +30,9 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 	if hasGrantID && s.direct {
 		return s.directStatus(ctx, grant, body.Caller)
 	}
+	if _, hasKey := body.Under["key"]; hasKey && s.direct && cmp.Or(body.Caller, &api.Caller{}).Principal == "" {
+		return api.Operation{}, errKeyNeedsCaller()
+	}
 	r, err := s.parseRequest(body)
 	if err != nil {
 		return api.Operation{}, err

@@ -28,8 +28,8 @@ func (u GrantUses) Only(grant string) (OperatorOperation, error) {
 	switch len(u.Operations) {
 	case 0:
 		return OperatorOperation{}, driver.Errorf(driver.ErrNotFound,
-			"no operation was found for the grant %s; check the ID, and name the grant's tenant if it has one; "+
-				"for a key, use the operation's ID from pawl operations; %s", rules.QuoteWithHint(grant), u.Scope())
+			"no operation was found for the grant %s; check the ID, and name the grant's tenant if it has one; %s",
+			rules.QuoteWithHint(grant), u.Scope())
 	case 1:
 		return u.Operations[0], nil
 	}

@@ -49,6 +49,13 @@ func textParameter(name string, field *string) parameter {
 	}
 }
 
+// lookupParameter is a text that is sent even if it is empty, because the server would otherwise list all records.
+func lookupParameter(name string, field *string) parameter {
+	p := textParameter(name, field)
+	p.encode = func() []string { return []string{*field} }
+	return p
+}
+
 func boolParameter(name string, field *bool) parameter {
 	return parameter{
 		name:   name,

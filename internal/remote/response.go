@@ -149,6 +149,9 @@ func (r response) error(server, requestID string) error {
 		if class == driver.ErrRefused && r.status == http.StatusConflict && driver.HTTPStatus(err) != r.status {
 			err.Reason = rules.ReasonUsed // an older server sends no reason, and a newer one can send an unknown one
 		}
+		if r.problem.Unused {
+			return api.MarkUnused(err)
+		}
 		return err
 	case name == "no such call":
 		text := fmt.Sprintf("the Pawl server at %s doesn't have this call; check the URL%s, or upgrade the server",
