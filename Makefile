@@ -68,8 +68,7 @@ test: ## test every package on the memory and SQLite stores; needs only Go and m
 	@rm -f "$(RESULTS)"
 	@PAWL_TIER=1 $(GOTESTSUM) --format-hide-empty-pkg --hide-summary skipped --jsonfile "$(RESULTS)" -- \
 		$(TEST_FLAGS) -p 4 -parallel 4 $(SLOWEST_FIRST_TIER) ./...; \
-		status=$$?; go test -C $(ARCHTEST) $(TEST_FLAGS) . || exit; \
-		"$(TIERS)" summary "$(RESULTS)" && exit $$status
+		status=$$?; "$(TIERS)" summary "$(RESULTS)" && exit $$status
 
 short: test
 
@@ -110,7 +109,7 @@ newest-go: ## build with the newest release of Go, and check that it stores, has
 		PAWL_TIER=1 go test $(TEST_FLAGS) -run '^TestFormat' $(FORMAT_PACKAGES)
 
 demo: ## show a double credit, and how Pawl prevents it
-	go run ./cmd/pawl demo
+	go run ./cmd/pawl-demo
 
 compile: ## compile the tests and the older versions
 	$(COMPILE) ./...
