@@ -54,10 +54,10 @@ func ExampleKey() {
 	check(err)
 	defer gate.Close()
 
-	alice := pawl.Caller{Principal: "alice"}
+	shop := pawl.Caller{Principal: "shop"} // one caller for all users, because keys are scoped to the caller
 	credit := Credit{Account: "A-1187", Amount: "250.00"}
 	for range 2 {
-		op, err := gate.Execute(ctx, pawl.Request{Under: pawl.Key("order-17"), Caller: alice, Intent: credit})
+		op, err := gate.Execute(ctx, pawl.Request{Under: pawl.Key("order-17"), Caller: shop, Intent: credit})
 		fmt.Println(op.Status, op.Result, err)
 	}
 	// Output:
@@ -78,7 +78,7 @@ func ExampleExecuteFunc() {
 	var api billingAPI
 	request := pawl.Request{
 		Under:  pawl.Key("order-17"),
-		Caller: pawl.Caller{Principal: "alice"},
+		Caller: pawl.Caller{Principal: "shop"},
 		Intent: Credit{Account: "A-1187", Amount: "250.00"},
 	}
 	for range 2 {
@@ -116,7 +116,7 @@ func ExampleExecuteTx() {
 
 	request := pawl.Request{
 		Under:  pawl.Key("order-17"),
-		Caller: pawl.Caller{Principal: "alice"},
+		Caller: pawl.Caller{Principal: "shop"},
 		Intent: Credit{Account: "A-1187", Amount: "250.00"},
 	}
 	for range 2 {

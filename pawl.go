@@ -12,12 +12,12 @@
 //  2. Define an [Intent] type that describes the action, and a handler (a [Performer]) that calls the provider. The
 //     provider is the external system that carries out the action, such as a payment API.
 //  3. Create a gate with [New] and [Handle].
-//  4. Call [Gate.Issue] when the action is approved, and [Gate.Execute] to run it.
+//  4. Call [Gate.Execute] with an idempotency [Key], or with the grant that [Gate.Issue] returns for an approval.
 //
 // If Execute returns a nil error, the action happened. Otherwise, the error's class determines what to do next.
 //
-// To collect approvals from users, use package [github.com/pawl-go/pawl/approvals]. For an action that needs no
-// approval, use an idempotency [Key] instead of a grant.
+// To collect approvals from users, use package [github.com/pawl-go/pawl/approvals], whose Desk.Run requests approval
+// and runs the action in one call.
 //
 // # Crash recovery
 //

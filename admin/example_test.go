@@ -31,7 +31,7 @@ func Example() {
 
 	request := pawl.Request{
 		Under:  pawl.Key("order-17"),
-		Caller: pawl.Caller{Principal: "alice"},
+		Caller: pawl.Caller{Principal: "shop"},
 		Intent: Refund{Order: "17", Amount: "25.00"},
 	}
 	_, err = pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {

@@ -40,8 +40,8 @@ func Example() {
 
 	alice := pawl.Caller{Principal: "alice"}
 	request := approvals.Request{ID: "ticket-42", For: alice, Intent: Refund{Order: "17", Amount: "250.00"}}
-	_, err = desk.Ask(ctx, request)
-	fmt.Println("pending:", errors.Is(err, pawl.ErrPending))
+	_, err = desk.Run(ctx, request)
+	fmt.Println("waiting:", errors.Is(err, approvals.ErrWaiting))
 
 	// review.Seen binds Bob's approval to what he read.
 	bob := pawl.Caller{Principal: "bob", Scopes: []string{"lead"}}
@@ -51,16 +51,61 @@ func Example() {
 	check(err)
 	fmt.Println(review.Status, "by", review.Approved)
 
-	// The same request now returns the grant.
-	grant, err := desk.Ask(ctx, request)
-	check(err)
-	op, err := gate.Execute(ctx, pawl.Request{Under: grant, Caller: alice})
+	// The same call now runs the refund. Every later call returns its outcome.
+	op, err := desk.Run(ctx, request)
 	check(err)
 	fmt.Println(op.Status, op.Result)
 	// Output:
-	// pending: true
+	// waiting: true
 	// approved by [bob]
 	// succeeded re_1
+}
+
+// describe returns the text for a refund's status page.
+func describe(op pawl.Operation, err error) (string, error) {
+	switch {
+	case err == nil:
+		return "refunded as " + op.Result, nil
+	case errors.Is(err, approvals.ErrWaiting): // before ErrPending, which is its class
+		return "waiting for approval", nil
+	case errors.Is(err, pawl.ErrPending):
+		return "approved, and in progress", nil
+	case errors.Is(err, approvals.ErrDenied):
+		return "denied", nil
+	case errors.Is(err, approvals.ErrWithdrawn):
+		return "withdrawn", nil
+	case errors.Is(err, approvals.ErrRequestExpired):
+		return "expired", nil
+	case errors.Is(err, pawl.ErrFailed):
+		return "failed: " + op.Reason, nil
+	}
+	return "", err // such as an outage, which says nothing about the refund
+}
+
+// A status page reads a request, and changes nothing.
+func ExampleDesk_Result() {
+	ctx := context.Background()
+	store, err := memstore.New(nil)
+	check(err)
+	defer store.Close()
+	gate, err := pawl.New(ctx, store, nil, pawl.Handle(Payments{}))
+	check(err)
+	defer gate.Close()
+	desk, err := approvals.New(ctx, gate, approvals.Rule{Kind: "refund.create", Role: "lead"})
+	check(err)
+
+	alice := pawl.Caller{Principal: "alice"}
+	request := approvals.Request{ID: "ticket-42", For: alice, Intent: Refund{Order: "17", Amount: "250.00"}}
+	op, err := desk.Run(ctx, request) // when Alice submits the form
+	fmt.Println(describe(op, err))
+
+	_, err = desk.Withdraw(ctx, alice, request.ID, "the parcel has arrived")
+	check(err)
+	op, err = desk.Result(ctx, request) // when she reloads the page
+	fmt.Println(describe(op, err))
+	// Output:
+	// waiting for approval <nil>
+	// withdrawn <nil>
 }
 
 // Small refunds are auto-approved, up to a daily quota. Other refunds require a lead's approval.
@@ -78,12 +123,12 @@ func ExampleRule_autoApproval() {
 	check(err)
 
 	for _, order := range []string{"17", "18", "19"} {
-		_, err := desk.Ask(ctx, approvals.Request{
+		_, err := desk.Run(ctx, approvals.Request{
 			ID:     "refund-" + order,
 			For:    pawl.Caller{Principal: "alice"},
 			Intent: Refund{Order: order, Amount: "5.00"},
 		})
-		if errors.Is(err, pawl.ErrPending) {
+		if errors.Is(err, approvals.ErrWaiting) {
 			fmt.Println(order, "requires approval")
 			continue
 		}

@@ -63,7 +63,7 @@ func TestCreditsToOneAccount(t *testing.T) {
 		clicks.Go(func() {
 			request := pawl.Request{
 				Under:  pawl.Key(fmt.Sprint("order-", i/2)),
-				Caller: pawl.Caller{Principal: "alice"},
+				Caller: pawl.Caller{Principal: "shop"},
 				Intent: Credit{"A-1187", 100},
 			}
 			if _, err := credit(ctx, gate, request); err != nil {

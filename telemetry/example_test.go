@@ -46,7 +46,7 @@ func Example() {
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("POST /credits/{order}", func(w http.ResponseWriter, r *http.Request) {
 		op, err := gate.Execute(r.Context(), pawl.Request{
-			Under: pawl.Key(r.PathValue("order")), Caller: pawl.Caller{Principal: "alice"}, Intent: Credit{"250.00"},
+			Under: pawl.Key(r.PathValue("order")), Caller: pawl.Caller{Principal: "shop"}, Intent: Credit{"250.00"},
 		})
 		service.Answer(w, op, err)
 	})

@@ -54,7 +54,7 @@ func ExampleSender() {
 	defer gate.Close()
 	request := pawl.Request{
 		Under:  pawl.Key("return-7"),
-		Caller: pawl.Caller{Principal: "alice"},
+		Caller: pawl.Caller{Principal: "shop"},
 		Intent: Refund{"1187", "250.00"},
 	}
 	_, err = pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {

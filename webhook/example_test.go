@@ -76,7 +76,7 @@ func Example() {
 
 	request := pawl.Request{
 		Under:  pawl.Key("return-7"),
-		Caller: pawl.Caller{Principal: "alice"},
+		Caller: pawl.Caller{Principal: "shop"},
 		Intent: Refund{"1187", "250.00"},
 	}
 	op, err := gate.Execute(ctx, request)

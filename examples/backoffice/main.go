@@ -13,7 +13,6 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/service"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -63,13 +62,11 @@ func run(ctx context.Context, password string, serve func(http.Handler) error) e
 	if err != nil {
 		return err
 	}
-	return serve(http.NewCrossOriginProtection().Handler(backOffice{gate, desk, password}))
+	return serve(http.NewCrossOriginProtection().Handler(backOffice{desk: desk, password: password}))
 }
 
-// backOffice is the application's HTTP handler. Its gate runs the credits, and its approvals.Desk manages the approval
-// requests.
+// backOffice is the application's HTTP handler. Its approvals.Desk manages the requests, and runs their credits.
 type backOffice struct {
-	gate     *pawl.Gate
 	desk     *approvals.Desk
 	password string
 }
@@ -96,7 +93,7 @@ func (o backOffice) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch form("do") {
 	case "ask":
 		credit := Credit{Account: form("account"), Amount: form("amount"), Currency: "USD"}
-		err = o.requestCredit(ctx, approvals.Request{ID: form("ticket"), For: user, Intent: credit, Why: form("why")})
+		_, err = o.desk.Run(ctx, approvals.Request{ID: form("ticket"), For: user, Intent: credit, Why: form("why")})
 	case "approve":
 		_, err = o.desk.Approve(ctx, user, form("seen"), form("why"))
 	case "deny":
@@ -110,20 +107,6 @@ func (o backOffice) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		service.Answer(w, pawl.Operation{}, err)
 	}
-}
-
-// requestCredit requests approval for a credit, and runs it now if it is already approved.
-func (o backOffice) requestCredit(ctx context.Context, request approvals.Request) error {
-	grant, err := o.desk.Ask(ctx, request)
-	if err != nil {
-		return err // after ErrPending, the gate starts the credit once it is approved
-	}
-	run := pawl.Request{Under: grant, Caller: request.For}
-	_, err = o.gate.Execute(ctx, run)
-	if driver.ReasonOf(err) == "session_changed" { // the credit started before the agent signed in again
-		_, err = o.gate.Status(ctx, run)
-	}
-	return err
 }
 
 func (o backOffice) renderPage(w http.ResponseWriter, r *http.Request, user pawl.Caller) error {

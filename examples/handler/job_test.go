@@ -16,9 +16,6 @@ import (
 // work is a job that runs a refund, and then updates the application's own records.
 func work(ctx context.Context, gate *pawl.Gate, request pawl.Request, markRefunded func(id string) error) error {
 	op, err := gate.Execute(ctx, request)
-	if driver.ReasonOf(err) == "session_changed" { // it started for an earlier session, which only Status can read
-		op, err = gate.Status(ctx, request)
-	}
 	if err == nil {
 		return markRefunded(op.Result) // this can run more than once
 	}
@@ -41,7 +38,7 @@ func TestJobFollowsTheRefundsStatus(t *testing.T) {
 			p, url := newProvider(t, first, last)
 			gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: payments.Client{URL: url}}))
 			request := pawl.Request{
-				Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "alice"},
+				Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "shop"},
 				Intent: Refund{Order: "17", Amount: "25.00"},
 			}
 			for _, status := range []string{first, last} {

@@ -108,6 +108,6 @@ func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error)
 		return pawl.Operation{}, err
 	}
 	defer gate.Close()
-	alice := pawl.Caller{Principal: "alice"}
-	return gate.Execute(ctx, pawl.Request{Under: pawl.Key("refund-" + refund.Order), Caller: alice, Intent: refund})
+	shop := pawl.Caller{Principal: "shop"} // one caller for all users, because keys are scoped to the caller
+	return gate.Execute(ctx, pawl.Request{Under: pawl.Key("refund-" + refund.Order), Caller: shop, Intent: refund})
 }

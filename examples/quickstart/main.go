@@ -41,15 +41,11 @@ func main() {
 	defer gate.Close()
 	desk := must(approvals.New(ctx, gate, approvals.Rule{Kind: "credit.create", Role: "lead"}))
 
-	// Ask returns ErrPending until a lead approves, and then a grant. Execute uses that grant at most once.
+	// Run returns ErrPending until a lead approves. Then the credit runs once, and Run returns its outcome.
 	http.HandleFunc("POST /credits/{ticket}", func(w http.ResponseWriter, r *http.Request) {
 		alice := pawl.Caller{Principal: "alice"} // in production, the signed-in user
 		credit := Credit{Account: r.FormValue("account"), Amount: r.FormValue("amount")}
-		grant, err := desk.Ask(r.Context(), approvals.Request{ID: r.PathValue("ticket"), For: alice, Intent: credit})
-		var op pawl.Operation
-		if err == nil {
-			op, err = gate.Execute(r.Context(), pawl.Request{Under: grant, Caller: alice})
-		}
+		op, err := desk.Run(r.Context(), approvals.Request{ID: r.PathValue("ticket"), For: alice, Intent: credit})
 		service.Answer(w, op, err)
 	})
 

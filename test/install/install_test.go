@@ -31,7 +31,8 @@ func TestREADMEStepsWork(t *testing.T) {
 	if out := user.shell(demo); !strings.Contains(out, "Credited: 1 × $250.00") {
 		t.Errorf("the demo prints\n%s", out)
 	}
-	if first, second := user.shell(blocks[1]), user.shell(blocks[1]); first != "deploying\n" || second != "" {
+	deploy := user.shellBlocks("README.md", "## Run an action at most once")[0]
+	if first, second := user.shell(deploy), user.shell(deploy); first != "deploying\n" || second != "" {
 		t.Errorf("the action prints %q and then %q, want it to run once", first, second)
 	}
 }
@@ -40,6 +41,12 @@ func TestGoQuickstartBuildsFromAClone(t *testing.T) {
 	user := newUser(t)
 	user.shell(user.shellBlocks("docs/quickstarts/go.md", "## 1. Create the service")[0] +
 		`cp "$CLONE/examples/quickstart/main.go" . && go mod tidy && go build`)
+}
+
+func TestAtMostOnceQuickstartBuildsFromAClone(t *testing.T) {
+	user := newUser(t)
+	user.shell(user.shellBlocks("docs/quickstarts/at-most-once.md", "## 1. Create the program")[0] +
+		`cp "$CLONE/examples/atmostonce/main.go" . && go mod tidy && go build`)
 }
 
 func TestInstallPageStepsWork(t *testing.T) {

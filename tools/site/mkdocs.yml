@@ -35,6 +35,7 @@ nav:
   - Contents: docs/README.md
   - Overview: [docs/concepts.md, docs/glossary.md, docs/guarantees.md, docs/alternatives.md, docs/requirements.md]
   - Quickstarts:
+      - At most once: docs/quickstarts/at-most-once.md
       - Go: docs/quickstarts/go.md
       - Python: docs/quickstarts/python.md
       - TypeScript: docs/quickstarts/typescript.md
