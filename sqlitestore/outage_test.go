@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -375,75 +376,82 @@ func TestLockedFile(t *testing.T) {
 
 // A process that writes without a gap lets others write too.
 func TestBusyProcessIsFair(t *testing.T) {
-	path := newPath(t)
-	commits, over := 0, make(chan struct{})
-	busy := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
-		commits++
-		time.Sleep(5 * time.Millisecond) // a slow disk
-		return commit()
-	}})
-	other := openStore(t, path, nil, hooks{})
-	grants := names("ticket-", 20)
-	issue(t, busy, grants...)
-	var all sync.WaitGroup
-	for range 4 {
-		all.Go(func() {
-			for {
-				select {
-				case <-over:
-					return
-				default:
-					_ = busy.run(context.Background(), "", func(*txn) error { return nil })
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		commits, over := 0, make(chan struct{})
+		busy := openStore(t, path, nil, hooks{commit: func(commit func() error) error {
+			commits++
+			time.Sleep(5 * time.Millisecond) // a slow disk
+			return commit()
+		}})
+		other := openStore(t, path, nil, hooks{})
+		grants := names("ticket-", 20)
+		issue(t, busy, grants...)
+		commits = 0
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				for {
+					select {
+					case <-over:
+						return
+					default:
+						_ = busy.run(context.Background(), "", func(*txn) error { return nil })
+					}
 				}
-			}
-		})
-	}
-	for _, name := range grants {
-		if !tryAdmit(t, other, name) {
-			t.Errorf("%s wasn't admitted", name)
+			})
 		}
-	}
-	close(over)
-	all.Wait()
-	if err := busy.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if commits > 220 { // about 100; without pauses, 350 or more
-		t.Errorf("the busy process made %d commits until the other one had made %d", commits, len(grants))
-	}
+		for _, name := range grants {
+			// An admission takes no simulated time. Without this delay, all of them would fit into one gap.
+			time.Sleep(10 * time.Millisecond)
+			if !tryAdmit(t, other, name) {
+				t.Errorf("%s wasn't admitted", name)
+			}
+		}
+		close(over)
+		all.Wait()
+		if err := busy.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if commits > 220 { // about 200, because the busy process leaves a gap after every ten commits
+			t.Errorf("the busy process made %d commits until the other one had made %d", commits, len(grants))
+		}
+	})
 }
 
 // A request that timed out in the queue must not run after the outage, because its caller has already returned.
 func TestRequestsDontWaitForever(t *testing.T) {
-	held, free := make(chan struct{}), make(chan struct{})
-	hold := false
-	s := openStore(t, newPath(t),
-		&Options{Timings: timings.Timings{StoreCallTimeout: 50 * time.Millisecond}},
-		hooks{commit: func(commit func() error) error {
-			if hold {
-				hold = false
-				close(held)
-				<-free
-			}
-			return commit()
-		}})
-	issue(t, s, "ticket-1", "ticket-2")
-	hold = true
-	first := make(chan error, 1)
-	go func() {
-		_, _, err := s.Admit(context.Background(), newOp(s, "ticket-1"))
-		first <- err
-	}()
-	<-held
-	time.AfterFunc(200*time.Millisecond, func() { close(free) })
-	if _, ok, err := s.Admit(context.Background(), newOp(s, "ticket-2")); ok ||
-		driver.ClassOf(err) != driver.ErrNotConfirmed {
-		t.Errorf("Admit returned %v and %v, want ErrNotConfirmed", ok, err)
-	}
-	if err := <-first; err != nil {
-		t.Errorf("the request that had its turn: %v", err)
-	}
-	if !tryAdmit(t, s, "ticket-2") {
-		t.Error("the request that waited too long ran all the same")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		held, free := make(chan struct{}), make(chan struct{})
+		hold := false
+		s := openStore(t, newPath(t),
+			&Options{Timings: timings.Timings{StoreCallTimeout: 50 * time.Millisecond}},
+			hooks{commit: func(commit func() error) error {
+				if hold {
+					hold = false
+					close(held)
+					<-free
+				}
+				return commit()
+			}})
+		issue(t, s, "ticket-1", "ticket-2")
+		hold = true
+		first := make(chan error, 1)
+		go func() {
+			_, _, err := s.Admit(context.Background(), newOp(s, "ticket-1"))
+			first <- err
+		}()
+		<-held
+		time.AfterFunc(200*time.Millisecond, func() { close(free) })
+		if _, ok, err := s.Admit(context.Background(), newOp(s, "ticket-2")); ok ||
+			driver.ClassOf(err) != driver.ErrNotConfirmed {
+			t.Errorf("Admit returned %v and %v, want ErrNotConfirmed", ok, err)
+		}
+		if err := <-first; err != nil {
+			t.Errorf("the request that had its turn: %v", err)
+		}
+		if !tryAdmit(t, s, "ticket-2") {
+			t.Error("the request that waited too long ran all the same")
+		}
+	})
 }

@@ -17,12 +17,13 @@ import (
 // A purge works in small transactions, between which others have their turn. PAWL_ROWS sets how many rows
 // are due; the figures in the log mean something from a million on.
 func TestCase_CC8_PurgeUnderLoad(t *testing.T) { // [P4]
-	rows := 2000
+	// With the usual delay, the purge would finish on its own while the goroutine that admits isn't scheduled.
+	rows, h := 2000, hooks{purgeDelay: time.Hour}
 	if n, err := strconv.Atoi(os.Getenv("PAWL_ROWS")); err == nil {
-		rows = n
+		rows, h = n, hooks{}
 	}
 	path := newPath(t)
-	s := openStore(t, path, nil, hooks{})
+	s := openStore(t, path, nil, h)
 	insertExpiredOps(t, path, rows)
 	without := timeAdmissions(t, s, "a", func(n int) bool { return n < 300 })
 

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"modernc.org/sqlite"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/timings"
@@ -74,24 +77,29 @@ func TestInTxIsOneCommit(t *testing.T) { // [A2]
 // SQLite rolls back a whole transaction by itself after some errors, and a caller can end it too. Whatever the
 // function does afterwards, no write remains without the use of its grant.
 func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
-	run := func(statements string) func(context.Context, *Tx) error {
-		return func(ctx context.Context, tx *Tx) error {
+	run := func(statements string) func(context.Context, *Tx, driver.Writer) error {
+		return func(ctx context.Context, tx *Tx, _ driver.Writer) error {
 			_, err := tx.ExecContext(ctx, statements)
 			return err
 		}
 	}
+	commit := func(_ context.Context, tx *Tx, _ driver.Writer) error { return tx.Commit() }
 	for name, c := range map[string]struct {
-		end   func(context.Context, *Tx) error
+		end   func(context.Context, *Tx, driver.Writer) error
 		fails bool
 	}{
-		"by an interrupted write": {func(ctx context.Context, tx *Tx) error {
-			short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+		"by an interrupted write": {func(ctx context.Context, tx *Tx, in driver.Writer) error {
+			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
+			// Cancel at the first row. Any earlier, the statement might not start, and nothing would be interrupted.
+			rawConn := in.(*callerTx).rawConn
+			rawConn.RegisterPreUpdateHook(func(sqlite.SQLitePreUpdateData) { cancel() })
+			defer rawConn.RegisterPreUpdateHook(nil)
 			return run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "+
-				"INSERT INTO credits SELECT i FROM n")(short, tx)
+				"INSERT INTO credits SELECT i FROM n")(ctx, tx, in)
 		}, true},
 		"by a conflict clause":    {run("INSERT OR ROLLBACK INTO credits VALUES ('A-1'), ('A-1')"), true},
-		"by a commit":             {func(_ context.Context, tx *Tx) error { return tx.Commit() }, true},
+		"by a commit":             {commit, true},
 		"by a commit in SQL":      {run("COMMIT"), true},
 		"by another transaction":  {run("ROLLBACK; BEGIN IMMEDIATE"), false},
 		"by a savepoint":          {run("ROLLBACK; SAVEPOINT mine; INSERT INTO credits VALUES ('A-1'); RELEASE mine"), true},
@@ -104,7 +112,7 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 				if _, ok, err := in.Admit(ctx, newOp(s, "ticket-1")); !ok || err != nil {
 					t.Fatalf("Admit returned %v and %v", ok, err)
 				}
-				if err := c.end(ctx, tx); (err != nil) != c.fails {
+				if err := c.end(ctx, tx, in); (err != nil) != c.fails {
 					t.Errorf("%s: the statement returned %v, want an error = %v", name, err, c.fails)
 				}
 				err := addCredit(ctx, tx, "A-1187")
@@ -128,26 +136,28 @@ func TestInTxEndedEarly(t *testing.T) { // [A2, A6]
 }
 
 func TestInTxTimeLimit(t *testing.T) { // [A6]
-	late := errors.New("too late")
-	for _, returned := range []error{nil, late} {
-		s, credits := openAppStore(t, &Options{Timings: timings.Timings{AdmissionBound: 50 * time.Millisecond}},
-			hooks{})
-		err := s.InTx(t.Context(), func(ctx context.Context, tx *Tx, in driver.Writer) error {
-			_, _, err := in.Admit(ctx, newOp(s, "ticket-1"))
-			if err := errors.Join(err, addCredit(ctx, tx, "A-1187")); err != nil {
-				t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		late := errors.New("too late")
+		for _, returned := range []error{nil, late} {
+			s, credits := openAppStore(t, &Options{Timings: timings.Timings{AdmissionBound: 50 * time.Millisecond}},
+				hooks{})
+			err := s.InTx(t.Context(), func(ctx context.Context, tx *Tx, in driver.Writer) error {
+				_, _, err := in.Admit(ctx, newOp(s, "ticket-1"))
+				if err := errors.Join(err, addCredit(ctx, tx, "A-1187")); err != nil {
+					t.Error(err)
+				}
+				<-ctx.Done()
+				return returned
+			})
+			if driver.ClassOf(err) != driver.ErrNotConfirmed || !errors.Is(err, context.DeadlineExceeded) ||
+				returned != nil && !errors.Is(err, late) {
+				t.Errorf("after %v, InTx returned %v, want ErrNotConfirmed because of the time limit", returned, err)
 			}
-			<-ctx.Done()
-			return returned
-		})
-		if driver.ClassOf(err) != driver.ErrNotConfirmed || !errors.Is(err, context.DeadlineExceeded) ||
-			returned != nil && !errors.Is(err, late) {
-			t.Errorf("after %v, InTx returned %v, want ErrNotConfirmed because of the time limit", returned, err)
+			if n := credits(); n != 0 || !tryAdmit(t, s, "ticket-1") {
+				t.Errorf("%d credits were written, or the grant was used", n)
+			}
 		}
-		if n := credits(); n != 0 || !tryAdmit(t, s, "ticket-1") {
-			t.Errorf("%d credits were written, or the grant was used", n)
-		}
-	}
+	})
 }
 
 func TestInTxNested(t *testing.T) {
