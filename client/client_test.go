@@ -288,7 +288,11 @@ func TestServerErrors(t *testing.T) {
 		{closedURL, token, nil, pawl.ErrUnavailable, closedURL},
 		{closedURL, token, []pawl.Handler{pawl.Handle(w)}, pawl.ErrNotConfirmed, "can still run"},
 	} {
-		_, err := open(t, c.url, c.token, &client.Options{Passive: true}, c.handlers...).Execute(short, r)
+		ctx := t.Context()
+		if c.url == closedURL { // the timeout only ends the retries, so it may expire at any time
+			ctx = short
+		}
+		_, err := open(t, c.url, c.token, &client.Options{Passive: true}, c.handlers...).Execute(ctx, r)
 		if driver.ClassOf(err) != c.want || !strings.Contains(err.Error(), c.text) ||
 			strings.Contains(err.Error(), "0123456789abcdef") {
 			t.Errorf("got %q %v, want %q", driver.ClassOf(err), err, c.want)

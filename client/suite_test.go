@@ -303,6 +303,19 @@ func details(account, amount string) []byte {
 	return []byte(`{"account":"` + account + `","amount":"` + amount + `"}`)
 }
 
+// waitUntilTimeout calls Wait with a short timeout. If that expires before Wait has read the operation once, it retries
+// with a longer timeout.
+func waitUntilTimeout(t *testing.T, g gate, r pawl.Request) (pawl.Operation, error) {
+	for timeout := 50 * time.Millisecond; ; timeout *= 2 {
+		short, cancel := context.WithTimeout(t.Context(), timeout)
+		op, err := g.Wait(short, r)
+		cancel()
+		if op.ID != "" || !errors.Is(err, pawl.ErrUnavailable) || timeout > 10*time.Second {
+			return op, err
+		}
+	}
+}
+
 func testRequests(t *testing.T, w *fixture, g gate) {
 	none := pawl.Operation{}
 	succeeded := pawl.Operation{
@@ -349,9 +362,7 @@ func testRequests(t *testing.T, w *fixture, g gate) {
 		again, err := g.Status(t.Context(), r)
 		compare(t, c.name+", Status", again, err, c.want, c.statusErr)
 		if errors.Is(c.statusErr, pawl.ErrPending) {
-			short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-			waited, err := g.Wait(short, r)
-			cancel()
+			waited, err := waitUntilTimeout(t, g, r)
 			compare(t, c.name+", Wait", waited, err, c.want, c.statusErr)
 		}
 		if op.Status == pawl.StatusSucceeded {
