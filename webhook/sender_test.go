@@ -215,8 +215,10 @@ func TestSender_RetriesFailedDelivery(t *testing.T) {
 		r := newReceiver(t)
 		r.respondWith(c.respond)
 		sender := sender(t, s, r.URL)
+		network := sender.client.Transport
 		if c.problem == "no response within" {
 			sender.client.Timeout /= 100
+			sender.client.Transport = directTransport{r.Config.Handler}
 		}
 		id := "waiting_" + createOperation(t, s, driver.NeedsReconciliation, 0)
 		n, err := sender.sendBatch(t.Context())
@@ -228,7 +230,7 @@ func TestSender_RetriesFailedDelivery(t *testing.T) {
 			t.Errorf("%s: what is listed is %+v, %v", c.problem, listed, err)
 		}
 		r.respondWith(nil)
-		sender.client.Timeout = sendTimeout
+		sender.client.Timeout, sender.client.Transport = sendTimeout, network
 		advanceClock(2 * time.Second)
 		if n, err := sender.sendBatch(t.Context()); n != 0 || err != nil {
 			t.Errorf("%s: immediately, %d more were sent, error %v", c.problem, n, err)
@@ -239,6 +241,18 @@ func TestSender_RetriesFailedDelivery(t *testing.T) {
 		}
 		r.want(t, "after "+c.problem, map[string]int{id: 2})
 	}
+}
+
+// directTransport calls a handler without a network, so that a request arrives even if its timeout has already expired.
+type directTransport struct{ http.Handler }
+
+func (d directTransport) RoundTrip(q *http.Request) (*http.Response, error) {
+	response := httptest.NewRecorder()
+	d.ServeHTTP(response, q)
+	if err := q.Context().Err(); err != nil {
+		return nil, err
+	}
+	return response.Result(), nil
 }
 
 func TestSender_RetryAfter(t *testing.T) {
