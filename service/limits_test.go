@@ -81,14 +81,17 @@ func TestEveryRouteReportsStoreFailures(t *testing.T) {
 func TestEachCredentialHasItsOwnRateLimit(t *testing.T) {
 	s := newServer(t)
 	withoutStore := []string{"POST /v1/exports", "GET /v1/kinds/credit.create", "GET /v1/tasks/ready"}
+	reportsEmptyBucket := func(r response) bool {
+		return strings.HasPrefix(r.header.Get("RateLimit"), `"requests";r=0;t=1`)
+	}
 	for _, call := range append(slices.Sorted(maps.Keys(s.requests())), withoutStore...) {
 		r := s.call(lowRateToken, call, "")
-		for i := 0; i < 10 && r.status != 429; i++ { // one more each second is allowed
+		// The bucket gains a token each second, which can also happen between a rejection and its headers.
+		for i := 0; i < 10 && (r.status != 429 || !reportsEmptyBucket(r)); i++ {
 			r = s.call(lowRateToken, call, "")
 		}
 		if r.status != 429 || r.header.Get("Retry-After") != "1" ||
-			r.header.Get("RateLimit-Policy") != `"requests";q=1;w=1` ||
-			!strings.HasPrefix(r.header.Get("RateLimit"), `"requests";r=0;t=1`) {
+			r.header.Get("RateLimit-Policy") != `"requests";q=1;w=1` || !reportsEmptyBucket(r) {
 			t.Errorf("%s: got %d and %v", call, r.status, r.header)
 		}
 	}

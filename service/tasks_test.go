@@ -96,6 +96,7 @@ func TestPermitCanBeRequestedAfterAdmission(t *testing.T) {
 // A call permit renews the lease, so that the whole call fits [G1]. It never extends past the call window.
 func TestLatePermitRenewsLease(t *testing.T) {
 	s := newServer(t)
+	s.stopClock()
 	task := s.want(201, rootToken, "POST /v1/tasks", bodyFor("key", "k", `"start":false`, intent("x")))
 	route, token := "POST /v1/tasks/"+task.str("operation.id"), `{"token":"`+task.str("task.token")+`"}`
 	s.advance(30 * time.Second)
