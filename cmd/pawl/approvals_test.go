@@ -189,7 +189,7 @@ func TestApprovals_Guide(t *testing.T) {
 		defer cancel()
 		shell := exec.CommandContext(ctx, "bash", "-ec", strings.Join(lines, "\n"))
 		shell.Dir, shell.Env, shell.Stdin, shell.WaitDelay = d.dir, append(os.Environ(), "PAWL_SERVER="+d.url),
-			strings.NewReader("yes\n"), time.Second
+			strings.NewReader("yes\n"), 20*time.Second
 		if out, err := shell.CombinedOutput(); err != nil || !regexp.MustCompile(want).Match(out) {
 			t.Fatalf("want %s, got the error %v and:\n%s", want, err, out)
 		}

@@ -55,17 +55,16 @@ func TestRun_StoppedScriptIsNotASuccess(t *testing.T) {
 	t.Parallel()
 	// exitCode waits for the background process too, so it must be killed.
 	const script = `trap 'exit 0' TERM; (trap '' TERM; echo >> started; sleep 1000) & wait`
-	for _, timeout := range []string{"1s", "10m"} {
-		dir := newStore(t)
-		c := runOnce(t, dir, script, "--timeout", timeout)
-		startRun(t, c)
-		if timeout == "10m" {
-			must.Succeed(t, c.Process.Signal(syscall.SIGTERM))
-		}
-		if code := exitCode(t, c); code != 9 {
+	timedOut := runToTimeout(t, func() *exec.Cmd { return runOnce(t, newStore(t), script, "--timeout", "1s") })
+	signaled := runOnce(t, newStore(t), script, "--timeout", "10m")
+	startRun(t, signaled)
+	must.Succeed(t, signaled.Process.Signal(syscall.SIGTERM))
+	exitCode(t, signaled)
+	for _, c := range []*exec.Cmd{timedOut, signaled} {
+		if code := c.ProcessState.ExitCode(); code != 9 {
 			t.Errorf("exit code %d: %s", code, c.Stderr)
 		}
-		wantShell(t, dir, "pawl operations --store sqlite:pawl.db", 0, "needs_reconciliation")
+		wantShell(t, c.Dir, "pawl operations --store sqlite:pawl.db", 0, "needs_reconciliation")
 	}
 }
 

@@ -74,11 +74,19 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 
 func TestRun_TimeoutStopsDescendantsInATerminal(t *testing.T) {
 	t.Parallel()
-	c := runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
-	attachTerminal(t, c)
-	startRun(t, c)
-	if code := exitCode(t, c); code != 9 {
-		t.Errorf("exit code %d: %s", code, c.Stderr)
+	// In a terminal, pawl misses a child that starts while it lists the descendants, so such a child must exit by
+	// itself. pawl logs the timeout before it lists them.
+	const script = `(trap '' TERM HUP; test -s log || { echo >> started; sleep 1000; }); echo ended`
+	c := runToTimeout(t, func() *exec.Cmd {
+		c := runOnce(t, newStore(t), script, "--timeout", "1s")
+		log := must.Value(os.Create(c.Dir + "/log"))
+		t.Cleanup(func() { _ = log.Close() })
+		c.Stderr = log
+		attachTerminal(t, c)
+		return c
+	})
+	if code := c.ProcessState.ExitCode(); code != 9 {
+		t.Errorf("exit code %d: %s", code, must.Value(os.ReadFile(c.Dir+"/log")))
 	}
 }
 

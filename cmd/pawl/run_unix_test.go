@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +59,24 @@ func exitCode(t *testing.T, c *exec.Cmd) int {
 		t.Fatal(err)
 	}
 	return c.ProcessState.ExitCode()
+}
+
+// runToTimeout returns a run that has ended, and whose script wrote to the file started. A short --timeout can stop the
+// script before it has set its traps. Such a run proves nothing, so newRun is called again, and must use a new store.
+func runToTimeout(t *testing.T, newRun func() *exec.Cmd) (c *exec.Cmd) {
+	t.Helper()
+	for range 10 {
+		c = newRun()
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		exitCode(t, c)
+		if _, err := os.Stat(c.Dir + "/started"); err == nil {
+			return c
+		}
+	}
+	t.Fatalf("the script never starts; the last run ended with %v: %s", c.ProcessState, c.Stderr)
+	return nil
 }
 
 func TestRun_ChecksServerTimeoutBeforeAsking(t *testing.T) {
@@ -212,9 +229,10 @@ func TestRun_DoesNotRerunAfterKill(t *testing.T) {
 
 func TestRun_TimeoutStopsCommandAndDescendants(t *testing.T) {
 	t.Parallel()
-	c := runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
-	startRun(t, c)
-	if code := exitCode(t, c); code != 9 {
+	c := runToTimeout(t, func() *exec.Cmd {
+		return runOnce(t, newStore(t), childThatIgnoresSignals, "--timeout", "1s")
+	})
+	if code := c.ProcessState.ExitCode(); code != 9 {
 		t.Errorf("exit code %d: %s", code, c.Stderr)
 	}
 }
@@ -259,17 +277,20 @@ func TestRun_RecordsOutcomeAfterServerRestart(t *testing.T) {
 // Writing to a closed pipe doesn't kill pawl, so it still enforces the timeout and records the outcome.
 func TestRun_SurvivesBrokenPipe(t *testing.T) {
 	t.Parallel()
-	dir := newStore(t)
-	c := runOnce(t, dir, "trap 'exit 119' TERM; exec 2> /dev/null; sleep 1000 & echo >> started; wait",
-		"--timeout", "300ms")
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	_ = read.Close()
-	c.Stderr = write
-	if err := cmp.Or(c.Run(), write.Close()); c.ProcessState.ExitCode() != 10 {
-		t.Errorf("the run ended with %v, want the exit code 10", err)
+	defer write.Close()
+	c := runToTimeout(t, func() *exec.Cmd {
+		c := runOnce(t, newStore(t), "trap 'exit 119' TERM; exec 2> /dev/null; sleep 1000 & echo >> started; wait",
+			"--timeout", "300ms")
+		c.Stderr = write
+		return c
+	})
+	if c.ProcessState.ExitCode() != 10 {
+		t.Errorf("the run ended with %v, want the exit code 10", c.ProcessState)
 	}
 }
 
