@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,10 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
-	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/testkit/must"
-	"github.com/pawl-go/pawl/mcpgate"
-	"github.com/pawl-go/pawl/memstore"
 )
 
 func TestHeldCallGetsTheToolsResult(t *testing.T) {
@@ -45,12 +44,8 @@ func TestHeldCallGetsTheToolsResult(t *testing.T) {
 
 func TestPendingCallGetsAReplyAfter45Seconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &fixture{
-			T: t, mode: "mcpgate", billing: &billing{},
-			options: mcpgate.Options{Name: "billing", Console: "https://pawl.example/console/"},
-		}
-		w.gate = must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), &pawl.Config{Passive: true}))
-		w.desk = must.Value(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}))
+		w := newBubbleFixture(t)
+		w.options.Console = "https://pawl.example/console/"
 		a, start := w.agent(), time.Now()
 		defer a.Close()
 		r := a.call("waiting", createTool, creditArgs)
@@ -206,23 +201,50 @@ func TestToolErrorRequiresReconciliation(t *testing.T) {
 	})
 }
 
-// Only the operator's Idempotent option allows a second call. The tool's hint doesn't [E5].
-func TestLostResponseIsRetriedOnlyForIdempotentTools(t *testing.T) {
-	eachMode(t, mainModes, func(w *fixture) {
-		w.options.Timeout, w.options.Idempotent, w.options.ErrorMeansFailed = time.Second,
-			[]string{"read_balance"}, []string{"*"}
-		a := w.agent()
-		w.hang()
-		a.callApproved("needs_reconciliation", createTool, creditArgs)
-		w.await(&w.events, "canceled")
-		w.wantCalls(1)
-		w.hang()
-		r := a.callApproved("succeeded", "read_balance", creditArgs)
-		w.equal("calls with the operation's ID", strings.Count(w.calls.String(), r.operation), 2)
-		w.hang()
-		a.callApproved("needs_reconciliation", "read_balance", `{"fail":1}`) // the first call can have succeeded [M3]
-		w.wantCalls(5)
+func TestTimedOutCallIsRetriedOnlyForIdempotentTools(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleFixture(t)
+		w.options.Timeout = time.Second
+		w.checkRetries(func() {
+			time.Sleep(time.Second) // a call is queued behind one that ends at the same instant
+			w.hang()
+		})
+		w.equal("canceled calls", strings.Count(w.events.String(), "canceled"), 3)
 	})
+}
+
+// The proxy runs on the real clock, where a short timeout could also end a retry, so the connection breaks instead.
+func TestLostResponseIsRetriedOnlyForIdempotentTools(t *testing.T) {
+	eachMode(t, []string{"stdio to url"}, func(w *fixture) {
+		server := w.server(false)
+		tools := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server },
+			&mcp.StreamableHTTPOptions{Stateless: true})
+		var losesNext atomic.Bool
+		w.target = []string{"--url", w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Mcp-Method") == "tools/call" && losesNext.Swap(false) {
+				tools.ServeHTTP(httptest.NewRecorder(), r)
+				panic(http.ErrAbortHandler)
+			}
+			tools.ServeHTTP(out, r)
+		}))}
+		w.checkRetries(func() { losesNext.Store(true) })
+	})
+}
+
+// checkRetries checks that only the operator's Idempotent option allows a second call. The tool's hint doesn't [E5].
+func (w *fixture) checkRetries(loseNextResponse func()) {
+	w.options.Idempotent, w.options.ErrorMeansFailed = []string{"read_balance"}, []string{"*"}
+	a := w.agent()
+	defer a.Close()
+	loseNextResponse()
+	a.callApproved("needs_reconciliation", createTool, creditArgs)
+	w.wantCalls(1)
+	loseNextResponse()
+	r := a.callApproved("succeeded", "read_balance", creditArgs)
+	w.equal("calls with the operation's ID", strings.Count(w.calls.String(), r.operation), 2)
+	loseNextResponse()
+	a.callApproved("needs_reconciliation", "read_balance", `{"fail":1}`) // the first call can have succeeded [M3]
+	w.wantCalls(5)
 }
 
 func TestToolAsksTheUser(t *testing.T) {

@@ -167,6 +167,14 @@ func newFixture(t *testing.T, mode string) *fixture {
 	return w
 }
 
+// newBubbleFixture returns a fixture for a synctest bubble. It has only the middleware, which needs no socket.
+func newBubbleFixture(t *testing.T) *fixture {
+	w := &fixture{T: t, mode: "mcpgate", billing: &billing{}, options: mcpgate.Options{Name: "billing"}}
+	w.gate = must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), &pawl.Config{Passive: true}))
+	w.desk = must.Value(approvals.New(t.Context(), w.gate, approvals.Rule{Kind: "mcp.call"}))
+	return w
+}
+
 func (w *fixture) hasMode(part string) bool { return strings.Contains(w.mode, part) }
 
 func (w *fixture) advanceClock(d time.Duration) { w.clockOffset.Add(int64(d)) }
