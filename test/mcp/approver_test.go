@@ -97,6 +97,9 @@ func TestApproverSeesThatTheAgentExited(t *testing.T) {
 		id := a.call("waiting", createTool, creditArgs).id
 		w.equal("the agent", w.review(id).Agent, "agent")
 		w.must(a.Close())
+		if w.hasMode("stdio") {
+			w.must(a.proxy.wait()) // until it exits, it can mark the request again
+		}
 		w.eventually("the mark", func() bool { return !w.review(id).ExitedAt.IsZero() })
 		w.agent().call("waiting", createTool, creditArgs)
 		w.equal("unmarked after a retry", w.review(id).ExitedAt.IsZero(), true)
@@ -105,13 +108,21 @@ func TestApproverSeesThatTheAgentExited(t *testing.T) {
 
 func TestExitBeforeTheRequestExistsIsRecorded(t *testing.T) {
 	eachMode(t, []string{"stdio to command, old"}, func(w *fixture) {
-		p := w.proxy()
-		p.initSession()
-		fmt.Fprintln(p.in, callOf(createTool))
-		w.must(p.in.Close())
-		w.must(p.wait())
-		for _, r := range w.requests() { // on a slow machine, the proxy can exit without creating the request
-			w.equal("unmarked", r.ExitedAt.IsZero(), false)
-		}
+		w.eventually("a request that is marked", func() bool {
+			w := newFixture(w.T, w.mode)
+			p := w.proxy()
+			p.initSession()
+			start := time.Now()
+			fmt.Fprintln(p.in, callOf(createTool))
+			w.must(p.in.Close())
+			w.must(p.wait())
+			for _, r := range w.requests() { // on a slow machine, the proxy can exit without creating the request
+				if r.ExitedAt.IsZero() && time.Since(start) >= time.Second {
+					return false // the proxy waits only a second for the request, so this attempt proves nothing
+				}
+				w.equal("unmarked", r.ExitedAt.IsZero(), false)
+			}
+			return true
+		})
 	})
 }

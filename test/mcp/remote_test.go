@@ -302,44 +302,55 @@ func TestCallFollowsNoRedirect(t *testing.T) {
 // A server can ignore a cancellation. Its late success then needs no manual reconciliation [M3].
 func TestResponseAfterTheTimeout(t *testing.T) {
 	eachMode(t, []string{"command", "command, task", "url", "url, never"}, func(w *fixture) {
-		w.autoApprove()
-		w.options.Timeout = time.Second
-		released, release := context.WithCancel(w.Context())
-		defer release()
-		tool, slow := createTool, "tools/call"
-		if w.hasMode("task") {
-			tool, slow = "slow", "tasks/result"
-		}
-		if w.hasMode("url") {
-			w.useHTTPServer(func(_ http.ResponseWriter, _ *http.Request, m rpc) bool {
-				if m.Method == slow {
-					<-released.Done()
-				}
-				return false
-			})
-		} else {
-			w.useScript(func(m rpc, send func(string)) {
-				switch m.Method {
-				case slow:
-					context.AfterFunc(released, func() { send(m.answer(result(paidResult))) })
-				case "tools/call":
-					send(m.answer(result(`{"task":{"taskId":"t1"}}`)))
-				}
-			})
-		}
-		p := w.proxy()
-		p.initSession()
-		w.wantText(p.send(callOf(tool)), "needs_reconciliation")
-		w.await(&w.events, "notifications/cancelled")
-		if !w.hasMode("never") {
-			release()
-			w.eventually("the success", func() bool { return w.lastRequest().Status == "succeeded" })
-			w.wantText(p.send(callOf(tool)), "paid", `"pawl/repeat":false`)
-		}
-		w.must(p.in.Close())
-		w.must(p.wait())
-		w.wantCalls(1)
+		w.eventually("a timeout while the server has the request", func() bool {
+			return newFixture(w.T, w.mode).checkLateResponse()
+		})
 	})
+}
+
+// checkLateResponse returns false if the timeout expired before the server got the request, which proves nothing.
+func (w *fixture) checkLateResponse() bool {
+	w.autoApprove()
+	w.options.Timeout = time.Second
+	released, release := context.WithCancel(w.Context())
+	defer release()
+	tool, slow := createTool, "tools/call"
+	if w.hasMode("task") {
+		tool, slow = "slow", "tasks/result"
+	}
+	if w.hasMode("url") {
+		w.useHTTPServer(func(_ http.ResponseWriter, _ *http.Request, m rpc) bool {
+			if m.Method == slow {
+				<-released.Done()
+			}
+			return false
+		})
+	} else {
+		w.useScript(func(m rpc, send func(string)) {
+			switch m.Method {
+			case slow:
+				context.AfterFunc(released, func() { send(m.answer(result(paidResult))) })
+			case "tools/call":
+				send(m.answer(result(`{"task":{"taskId":"t1"}}`)))
+			}
+		})
+	}
+	p := w.proxy()
+	p.initSession()
+	w.wantText(p.send(callOf(tool)), "needs_reconciliation")
+	if !w.events.has(slow) {
+		return false
+	}
+	w.await(&w.events, "notifications/cancelled")
+	if !w.hasMode("never") {
+		release()
+		w.eventually("the success", func() bool { return w.lastRequest().Status == "succeeded" })
+		w.wantText(p.send(callOf(tool)), "paid", `"pawl/repeat":false`)
+	}
+	w.must(p.in.Close())
+	w.must(p.wait())
+	w.wantCalls(1)
+	return true
 }
 
 func TestNotificationStreamReconnectsAfterTemporaryErrors(t *testing.T) {

@@ -205,11 +205,20 @@ func TestWatchShowsTheFailureOfTheCallThatItApproved(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.clearConfig()
 		w.options.ErrorMeansFailed = []string{createTool}
+		// The watcher waits two seconds for the outcome. Unless the call is held, the proxy can take one of them to
+		// notice the approval.
+		w.options.Wait = time.Minute
 		a := w.agent()
 		s := w.startInPTY("approvals", "--watch")
-		failed := a.call("waiting", createTool, `{"fail":1}`).id
-		s.awaitText(failed, prompt)
+		done := make(chan reply, 1)
+		go func() {
+			r, _ := a.try(createTool, `{"fail":1}`)
+			done <- r
+		}()
+		shown := s.awaitText(prompt)
 		s.typeText("y\n")
+		failed := (<-done).id
+		w.wantText(shown, failed)
 		s.awaitText(`"` + failed + `" failed: `)
 	})
 }
