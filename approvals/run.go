@@ -9,7 +9,8 @@ import (
 )
 
 // These errors show why an action hasn't started. Match them with [errors.Is] in an error from [Desk.Run] or
-// [Desk.Result]. Such an error also has a class of package pawl, which the comments name.
+// [Desk.Result]. Such an error also has a class of package pawl, which the comments name. If an operator has erased a
+// request that ended, its error is only ErrRefused.
 const (
 	// ErrWaiting means that the request awaits a decision. The class is ErrPending.
 	ErrWaiting = requester.ErrWaiting

@@ -50,8 +50,11 @@ func (r Request) Run(ctx context.Context) (pawl.Operation, error) {
 	defer cancel()
 	s := r.start(ctx)
 	s = r.awaitWorker(waitCtx, s)
-	s = r.awaitOutcome(waitCtx, s)
-	return s.op, s.err
+	latest := r.awaitOutcome(waitCtx, s)
+	if latest.op.Status == pawl.StatusFailed && s.op.Status != pawl.StatusFailed {
+		latest = r.reread(ctx, latest) // if the ID is both a key and a request, the other one can still succeed
+	}
+	return latest.op, latest.err
 }
 
 // start submits the request, and executes its grant if it has one.
@@ -59,7 +62,10 @@ func (r Request) start(ctx context.Context) state {
 	// Under a rule with approvers, Ask would save a request for an action that has already started under a key. An
 	// approval would then run it again [Q19].
 	keyed := r.readKey(ctx)
-	if keyed.decides() {
+	if keyed.blocksRequest() {
+		if keyed.op.ID != "" {
+			return r.reread(ctx, keyed)
+		}
 		return keyed
 	}
 	grant, err := r.Ask(ctx)
@@ -90,11 +96,16 @@ func (r Request) explainEnd(ctx context.Context, err error) state {
 	default:
 		return state{err: err}
 	}
+	return r.reread(ctx, state{err: err})
+}
+
+// reread replaces what one call has returned with the state of the whole ID. It keeps known if the read finds nothing.
+func (r Request) reread(ctx context.Context, known state) state {
 	s := r.read(ctx)
 	if errors.Is(s.err, driver.ErrNotFound) || errors.Is(s.err, driver.ErrInvalid) { // see notFound
-		return state{err: err}
+		return known
 	}
-	s.err = rules.KeepUncertain(s.err)
+	s.err = rules.KeepUncertain(s.err) // [C2]
 	return s
 }
 

@@ -17,7 +17,7 @@ func (r Request) Result(ctx context.Context) (pawl.Operation, error) {
 	return s.op, s.err
 }
 
-// read returns the state of the ID: that of its key's operation, of its grant's operation, or of its approval request.
+// read returns the state of the ID: that of its grant's operation, of its key's operation, or of its approval request.
 func (r Request) read(ctx context.Context) state {
 	review, err := r.Read(ctx) // first, so that an action that starts between the reads isn't missed
 	if err != nil && !errors.Is(err, driver.ErrNotFound) {
@@ -31,12 +31,13 @@ func (r Request) read(ctx context.Context) state {
 		}
 	}
 	keyed := r.readKey(ctx)
-	if keyed.decides() {
-		return keyed
-	}
 	granted := r.call(ctx, r.Gate.Status, pawl.Grant{Tenant: r.For.Tenant, ID: r.ID})
 	isRevoked := driver.ReasonOf(granted.err) == rules.ReasonRevoked
 	switch {
+	case granted.op.ID != "" && !isRevoked && granted.op.Status != pawl.StatusFailed:
+		return granted
+	case keyed.blocksRequest():
+		return keyed
 	case !isRevoked && !errors.Is(granted.err, driver.ErrNotFound):
 		return granted
 	case isOwn:
@@ -63,9 +64,9 @@ func (r Request) readKey(ctx context.Context) state {
 	return s
 }
 
-// decides reports whether a state from readKey takes the place of the request's own. That includes a failed read,
-// because the key may have run.
-func (s state) decides() bool {
+// blocksRequest reports whether a state from readKey means that the action has run, or may have. That includes a failed
+// read.
+func (s state) blocksRequest() bool {
 	return !errors.Is(s.err, driver.ErrNotFound) && s.op.Status != pawl.StatusFailed
 }
 
@@ -93,7 +94,11 @@ func (r Request) errorOf(review Review, isRevoked bool) error {
 	if err != nil {
 		return err
 	}
+	isUnstarted := slices.Contains(
+		[]string{rules.RequestWaiting, rules.RequestApproved, rules.RequestExpired}, review.Status)
 	switch {
+	case !isUnstarted && !isRevoked: // its requester would see its operation or its revocation
+		return r.notFound(review)
 	case intent != requested:
 		return rules.RequestIDReused(r.ID)
 	case review.Status == rules.RequestWaiting:
@@ -102,8 +107,6 @@ func (r Request) errorOf(review Review, isRevoked bool) error {
 		return driver.Errorf(driver.ErrPending, "%q is approved, and its action hasn't started yet", r.ID)
 	case review.Status == rules.RequestExpired && !isRevoked:
 		return withStatus(rules.RequestExpiredError(r.ID, review.Reason), ErrRequestExpired)
-	case !isRevoked: // the requester would see its operation or its revocation
-		return r.notFound(review)
 	}
 	last, status := driver.RequestEntry{Why: review.Reason}, ErrWithdrawn
 	switch review.Status {
