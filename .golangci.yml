@@ -27,7 +27,7 @@ linters:
       - {text: package display, path-except: '^cmd/pawl/[^/]+$'}
       - {text: access.Policy, path-except: '^cmd/pawl/(internal/server/)?[^/]+$'}
       # These files measure durations, check the age of tokens and keys, or are a store's clock.
-      - {text: "store's clock", path: '^(cmd|jwtauth|telemetry|webhook|internal/(bench|wait|httpclient|keyset))/'}
+      - {text: "store's clock", path: '^(cmd|jwtauth|telemetry|webhook|internal/(bench|creditdemo|wait|httpclient|keyset))/'}
       - {text: "store's clock", path: '^(console/seal|jwtgrant/keyfile|memstore/store|sqlitestore/(purge|writer))\.go'}
       - {text: "store's clock", path: '^(mongostore/(queue|view)|pgstore/(call|parallel_batches|batch_queue|statement_names))\.go'}
       # An outside issuer has no store.

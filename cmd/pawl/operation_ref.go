@@ -18,7 +18,7 @@ import (
 
 // An operationRef identifies an operation by its own ID, which is a UUID, or by the ID of its grant.
 type operationRef struct {
-	ID     string `arg:"" help:"The operation ID or grant ID, such as ticket-42."`
+	ID     string `arg:"" help:"The operation ID or grant ID, such as ticket-42. In a command that has --for, it can also be an idempotency key."`
 	Tenant string `help:"The grant's tenant."`
 }
 
@@ -57,7 +57,7 @@ func (ref operationRef) findRequest(ctx context.Context, b backend) (approvals.R
 // be that caller's idempotency key, unless a grant or an approval request has the same name.
 type callerOperationRef struct {
 	operationRef
-	For string `placeholder:"PRINCIPAL" help:"The operation's caller. With it, the ID can also be an idempotency key. Another caller's operation counts as not found."`
+	For string `placeholder:"PRINCIPAL" help:"The operation's caller. Another caller's operation counts as not found."`
 }
 
 // findHistory is like operationRef.findHistory, but also finds a key, and returns ErrNotFound for another caller's
@@ -154,12 +154,15 @@ func (ref callerOperationRef) explainMissingKey(grantErr, keyErr error) error {
 		return nil
 	case keyErr != nil && !rules.IsVerdict(keyErr): // the key can exist
 		return keyErr
+	case ref.For == "" && !errors.Is(keyErr, driver.ErrInvalid): // the token has its own user
+		return fmt.Errorf("%w; your own idempotency keys were searched too, and --for names another caller", grantErr)
 	case ref.For == "":
 		return fmt.Errorf("%w; to look for an idempotency key, name its caller with --for", grantErr)
 	case errors.Is(keyErr, driver.ErrInvalid):
 		return fmt.Errorf("%w; idempotency keys weren't searched, because %s", grantErr, keyErr.Error())
 	}
-	return fmt.Errorf("%w; no idempotency key with this name was found for %q either", grantErr, ref.For)
+	return fmt.Errorf("%w; no idempotency key with this name was found for %q either; "+
+		"if that caller has an identity provider, use pawl operations", grantErr, ref.For)
 }
 
 // An unusedID is the approval request, or else the grant, of an ID that has no operation. Both can be zero.

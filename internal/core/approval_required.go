@@ -24,7 +24,7 @@ func (g *Gate) rejectIfApprovalRequired(ctx context.Context, kind string) error 
 		return err
 	}
 	call := audience.Text{
-		Go: "Ask", Command: "pawl ask", HTTP: "POST /v1/approvals", Python: "ask()", TypeScript: "ask()",
+		Go: "Run", Command: "pawl ask", HTTP: "POST /v1/approvals", Python: "ask()", TypeScript: "ask()",
 	}
 	return rules.Refused(rules.ReasonUnapproved,
 		"the kind %s has a rule for approvals, so this request started nothing; "+
