@@ -138,10 +138,7 @@ func TestFirstRuleDoesNotRepeatKeyedAction(t *testing.T) { // [Q16]
 	w.wantErr("Get", errOf(w.desk.Get(t.Context(), alice, "small")), pawl.ErrNotFound)
 
 	_, err = w.ask("large", usd("250.00"))
-	w.wantErr("a manual rule", err, pawl.ErrPending)
-	w.wantErr("Deny", w.answer(w.desk.Deny, bob, w.seenToken(bob, "large"), "paid already"), nil)
-	_, err = w.ask("large", usd("250.00"))
-	w.wantReason("after the denial", err, pawl.ErrKeyReused, "used_as_key")
+	w.wantReason("a manual rule", err, pawl.ErrKeyReused, "used_as_key")
 
 	_, err = w.ask("declined", usd("5.00"))
 	w.wantErr("after a failure", err, nil)

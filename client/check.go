@@ -42,6 +42,9 @@ func (c *Client) replayOrReject(ctx context.Context, r pawl.Request, rejection e
 	case driver.ClassOf(err) != driver.ErrNotFound:
 		return op, err
 	}
+	if key, isKey := r.Under.(pawl.Key); isKey && rules.IsUnused(err) { // [Q20]
+		return op, rules.KeyAwaitsRequest(string(key))
+	}
 	isOpen, err := c.hasOpenRequest(ctx, r)
 	switch {
 	case err != nil:

@@ -182,7 +182,7 @@ type TxPerformer[T any] interface {
 //     ExpiresAt - IssuedAt is at most MaxGrantLifetime; and now is before ExpiresAt + AdmissionLeeway.
 //     If MaxGrantLifetime was raised, the old value still applies to grants issued before the raise,
 //     and Find returns it in Known.Limits.
-//   - If Terms is TermsNone, Use is an idempotency key, and there is nothing to check.
+//   - If Terms is TermsNone, Use is an idempotency key, and no approval request blocks it; see RequestID.
 //   - There is no row with this ID. If there is one, nothing is written.
 //
 // The new operation has the status Admitted and the fencing token 1. OwnedSince and CreatedAt are now, LeaseUntil and
@@ -205,6 +205,18 @@ type NewOperation struct {
 	// process recognize its own row if the store's confirmation is lost. It is always zero in PerformTx, and for stores
 	// that don't set [Identity.TakesFence].
 	Fence uint64
+
+	// RequestID, if not zero, is the ID that an approval request with this key's name would have. It is always zero for
+	// stores that don't set [Identity.TakesRequestID].
+	//
+	// The request blocks the key if its ApprovedAt equals the IssuedAt of its grant, that grant has the key's Intent
+	// and caller identity, and one of these holds:
+	//   - The request has an operation that is neither Failed nor Revoked.
+	//   - It has no operation, its grant is in the current epoch, and now is before the grant's expiry +
+	//     AdmissionLeeway + PurgeMargin.
+	//
+	// The store must read the request's records in one snapshot, but doesn't have to lock them.
+	RequestID OperationID
 }
 
 // Terms selects the grant conditions that an admission checks; see [NewOperation]. The zero value is invalid.

@@ -24,6 +24,12 @@ func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 		if rules.FailedTerm(&s.identity, &n, k, slices.Contains(v.Guarded, n.Intent.Kind)) != "" { // [A7, A9]
 			return false, nil
 		}
+		if n.RequestID != (driver.OperationID{}) && v.Guards > 0 { // a store that never had a rule has no requests
+			request, err := s.readRow(ctx, n.RequestID)
+			if err != nil || rules.RequestBlocksKey(&s.identity, &n, s.recordsWithLimits(request, *v)) { // [Q20]
+				return false, err
+			}
+		}
 		expiry := rules.GrantExpiry(&n, k)
 		end := expiry.Add(s.identity.Timings.AdmissionLeeway)
 		// End the seal when the grant's leeway ends, so that the shard rejects a late use. Skip that with a

@@ -3,6 +3,7 @@ package mongostore
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -20,9 +21,14 @@ func (s *Store) Consider(
 	return call(ctx, s, driver.ErrUnavailable, func(ctx context.Context) (k driver.Known, decideErr error) {
 		var requester *driver.Caller // set if this call has added a claim
 		mine := claim{Request: id, Call: bson.NewObjectID()}
+		awaitKey := s.startKeyRead(ctx)
+		defer awaitKey()
 		_, err := s.editRow(ctx, id, false, func(r *row, v *view) (bool, error) { // [Q4]
 			var step driver.Step
 			k = r.records(*v)
+			if key := awaitKey(); key != nil {
+				k.Key = new(key.records(*v))
+			}
 			if step, decideErr = decide(k); decideErr != nil || step.Request == nil || step.StoreID != v.StoreID {
 				return false, nil
 			}
@@ -48,6 +54,25 @@ func (s *Store) Consider(
 		}
 		return k, callerError{decideErr}
 	})
+}
+
+// startKeyRead reads the row of the key that ctx asks for, while the request's own row is read. The returned function
+// waits for that row, and must be called. It returns nil if ctx names no key or the read fails, and Pawl then reads the
+// key itself.
+func (s *Store) startKeyRead(ctx context.Context) (await func() *row) {
+	var key *row
+	var reading sync.WaitGroup
+	if id, isWanted := rules.WantedKey(ctx); isWanted {
+		reading.Go(func() {
+			if r, err := s.readRow(ctx, id); err == nil {
+				key = r
+			}
+		})
+	}
+	return func() *row {
+		reading.Wait()
+		return key
+	}
 }
 
 // A claim is a reservation for an approval request that is about to be written. Claims enforce the limit on a

@@ -69,7 +69,8 @@ func (s *Store) loadIdentity(m settings) (problems []string) {
 	appendIf(&problems, mismatch == nil && invalid != nil,
 		"the timings don't fit together with those in the store: %v", invalid)
 	s.identity = driver.Identity{
-		StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined, TakesFence: true,
+		StoreID: m.StoreID, Realm: m.Realm, Secret: m.Secret, TokenKey: m.TokenKey, Timings: joined,
+		TakesFence: true, TakesRequestID: true,
 	}
 	s.storedTimings = m.Timings
 	return problems

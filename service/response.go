@@ -77,7 +77,7 @@ func writeResponse(w http.ResponseWriter, op pawl.Operation, err error) {
 			Detail:    clientMessage(w, err),
 			Reason:    reasonForCaller(err),
 			Operation: body,
-			Unused:    api.IsUnused(err),
+			Unused:    rules.IsUnused(err),
 		})
 	}
 }

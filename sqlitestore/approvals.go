@@ -113,6 +113,7 @@ func (s *Store) Consider(
 		}
 		// A duplicate that is newer than the first read finds this request in its own search [Q13].
 		k.NoDuplicates = first.NoDuplicates && k.Request != nil && k.Request.AskedAt.Equal(first.Request.AskedAt)
+		k.Key = first.Key
 		var step driver.Step
 		if step, decideErr = decide(k); decideErr != nil || step.Request == nil || step.StoreID != t.identity.StoreID {
 			return k, nil

@@ -60,6 +60,10 @@ func (s *Store) Find(ctx context.Context, id driver.OperationID) (known driver.K
 		if err == nil && rules.WantsDuplicateProbe(ctx) && known.Progress().Waiting {
 			known.NoDuplicates, err = t.rulesOutDuplicates(known.Request)
 		}
+		if key, isWanted := rules.WantedKey(ctx); isWanted && err == nil {
+			known.Key = &driver.Known{Now: t.now, Epoch: t.epoch} // a key has neither a grant nor a request
+			known.Key.Operation, err = t.findOperation(key)
+		}
 		return err
 	})
 	return known, err

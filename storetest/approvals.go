@@ -18,6 +18,8 @@ import (
 func approvalChecks() checks {
 	return checks{
 		"a guarded kind needs the grant of a request":     checkGuardedKinds,
+		"a request blocks the key with its name":          checkRequestBlocksItsKey,
+		"an approval that has ended frees its key":        checkEndedApprovalFreesItsKey,
 		"a step is written completely or not at all":      checkStepsAreAtomic,
 		"each of many answers is kept":                    checkConcurrentDecisions,
 		"a request's revocation competes with admissions": checkDenialRacesAdmission,

@@ -125,7 +125,7 @@ func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Op
 	if grantErr != nil && !errors.Is(grantErr, driver.ErrNotFound) {
 		return o, grantErr
 	}
-	isGrant := grantErr == nil || api.IsUnused(grantErr)
+	isGrant := grantErr == nil || rules.IsUnused(grantErr)
 	if !isGrant {
 		grantErr = cmp.Or(notFoundByID, grantErr)
 	}

@@ -141,7 +141,7 @@ func (s *Session) directStatus(ctx context.Context, grant string, named *api.Cal
 				err, s.viewGrantUses(records.external).Describe())
 		}
 		if named == nil || named.Principal == "" || records.isOwnFor(driver.Caller(*named)) {
-			err = api.MarkUnused(err)
+			err = rules.MarkUnused(err)
 		}
 		return api.Operation{}, err
 	}
@@ -167,7 +167,7 @@ func (s *Session) externalStatus(
 	uses := s.viewGrantUses(visible)
 	isOwn := records.isOwnFor(caller)
 	if isOwn {
-		notFound = api.MarkUnused(notFound)
+		notFound = rules.MarkUnused(notFound)
 	}
 	switch {
 	case len(visible) == 0: // [S1]

@@ -30,7 +30,8 @@ func (s *Session) Status(ctx context.Context, body api.Request) (api.Operation, 
 	if hasGrantID && s.direct {
 		return s.directStatus(ctx, grant, body.Caller)
 	}
-	if _, hasKey := body.Under["key"]; hasKey && s.direct && cmp.Or(body.Caller, &api.Caller{}).Principal == "" {
+	isUnnamed := cmp.Or(body.Caller, &api.Caller{}).Principal == ""
+	if _, hasKey := body.Under["key"]; hasKey && s.direct && isUnnamed && body.Intent == nil { // an operator's lookup
 		return api.Operation{}, errKeyNeedsCaller()
 	}
 	r, err := s.parseRequest(body)

@@ -36,20 +36,6 @@ func PublicMessage(err error) (text string, hidden bool) {
 	return "Pawl has an internal error; tell an operator", true
 }
 
-// MarkUnused adds to the ErrNotFound of a status read that the caller does have a grant or an approval request with the
-// ID, which has no operation. The error keeps its text, class, and reason.
-func MarkUnused(notFound error) error { return unusedError{notFound} }
-
-// IsUnused reports whether err comes from [MarkUnused], in this process or on a server.
-func IsUnused(err error) bool {
-	_, isMarked := errors.AsType[unusedError](err)
-	return isMarked
-}
-
-type unusedError struct{ error }
-
-func (u unusedError) Unwrap() error { return u.error }
-
 // Unavailable returns an ErrUnavailable whose message [PublicMessage] doesn't hide. The text must be safe for any
 // client.
 func Unavailable(text string) error { return publicUnavailableError(text) }

@@ -34,7 +34,15 @@ func (g *Gate) readOperation(ctx context.Context, r Request, timeout time.Durati
 	if err != nil {
 		return driver.Operation{}, err
 	}
-	if found.Operation == nil || !g.view().Visible(*found.Operation, target.Caller) {
+	request, err := g.findLinkedRequest(ctx, target, found, timeout)
+	switch {
+	case err != nil:
+		return driver.Operation{}, err
+	case request != nil && request.Operation != nil && g.view().Visible(*request.Operation, target.Caller): // [Q20]
+		return *request.Operation, nil
+	case request != nil:
+		return driver.Operation{}, rules.MarkUnused(rules.NotFound())
+	case found.Operation == nil || !g.view().Visible(*found.Operation, target.Caller):
 		return driver.Operation{}, rules.NotFound()
 	}
 	for _, intent := range []driver.Intent{target.Intent, target.Signed.Intent} {
@@ -72,7 +80,11 @@ func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
 	waiter := g.NewWaiter(op.ID)
 	defer waiter.Close()
 	for driver.ClassOf(err) == driver.ErrPending && waiter.Sleep(ctx, nil, driver.Progress{Status: op.Status}) {
-		op, err = g.readStatusWithRetry(ctx, r)
+		latest, latestErr := g.readStatusWithRetry(ctx, r)
+		if driver.ClassOf(latestErr) == driver.ErrNotFound { // a key's linked request has failed, so the key can run
+			return op, rules.KeepUncertain(latestErr)
+		}
+		op, err = latest, latestErr
 	}
 	return op, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -39,19 +38,13 @@ const maxLogEntries = 100
 // The error is nil if the request has a grant or its action has started. It is ErrPending if the request still needs
 // approval after input.Wait, ErrKeyReused if the ID belongs to another intent or caller, and ErrRefused if the request
 // was rejected, denied, or withdrawn. It is ErrExpired if the request expires during the wait. It is ErrKeyReused too
-// if the action has already started under the ID as an idempotency key, unless an approver can still decide.
+// if the action has already started under the ID as an idempotency key.
 func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.OperationID, error) {
 	user, req, err := d.newRequest(user, input)
 	if err != nil {
 		return req.ID, err
 	}
-	// Under any other rule, an approver decides, and is warned about the earlier operation.
-	if r, noRule := d.rules.ruleFor(req.Intent); r.Free || noRule != nil {
-		if err := d.rejectIfRanAsKey(ctx, req); err != nil {
-			return req.ID, err
-		}
-	}
-	known, err := d.submitRequest(ctx, req, user, quotaUnchecked)
+	known, err := d.submitUnlessRanAsKey(ctx, req, user)
 	if errors.Is(err, errNeedsQuotaSlot) {
 		known, err = d.takeSlotAndSubmit(ctx, req, user)
 	}
@@ -59,35 +52,11 @@ func (d *Desk) Ask(ctx context.Context, user User, input Request) (driver.Operat
 		return req.ID, err
 	}
 	err = d.awaitResult(ctx, req, input, known)
-	if driver.ReasonOf(err) == rules.ReasonRevoked || driver.ClassOf(err) == driver.ErrExpired {
-		err = cmp.Or(d.rejectIfRanAsKey(ctx, req), err) // the error would say that nothing ran
+	hasEnded := driver.ReasonOf(err) == rules.ReasonRevoked || driver.ClassOf(err) == driver.ErrExpired
+	if hasEnded && input.Wait > 0 {
+		err = cmp.Or(d.recheckKey(ctx, req), err)
 	}
 	return req.ID, err
-}
-
-// rejectIfRanAsKey returns ErrKeyReused if the requester has used the request's ID as the idempotency key of the same
-// action, as before its kind had a rule. That doesn't apply if that action failed, or the request can run anyway [Q16].
-func (d *Desk) rejectIfRanAsKey(ctx context.Context, req *driver.Request) error {
-	key := driver.Use{Name: req.Use.Name}
-	keyed, err := d.find(ctx, rules.OperationID(d.identity.Secret, key, req.For))
-	op := keyed.Operation
-	if err != nil || op == nil || op.Status == driver.Failed ||
-		!rules.Compare(d.identity.Secret, *op, key, req.Intent, req.For).Intent {
-		return err
-	}
-	own, err := d.find(ctx, req.ID)
-	if err != nil {
-		return err
-	}
-	hasStarted := own.Operation != nil && own.Operation.Status != driver.Revoked
-	isOpen := own.Request != nil &&
-		slices.Contains([]string{rules.RequestWaiting, rules.RequestApproved}, rules.RequestStatus(own))
-	if hasStarted || isOpen {
-		return nil
-	}
-	return &driver.Error{Class: driver.ErrKeyReused, Reason: rules.ReasonUsedAsKey, Text: fmt.Sprintf(
-		"the same action has already started under the idempotency key %q, as operation %s, so it won't run again; "+
-			"read the status of that key", key.Name, op.ID)}
 }
 
 // newRequest returns the validated user, and the record of their input. The record has its ID even after an error.
@@ -111,12 +80,29 @@ func (d *Desk) newRequest(user User, input Request) (User, *driver.Request, erro
 	return user, req, cmp.Or(d.checkRequest(req), checkToolCall(input))
 }
 
-// submitRequest writes the step from planSubmission, and returns the resulting state.
-func (d *Desk) submitRequest(
-	ctx context.Context, req *driver.Request, user User, quota quotaState,
-) (driver.Known, error) {
-	decide := func(known driver.Known) (driver.Step, error) { return d.planSubmission(req, user, known, quota) }
-	if r, _ := d.rules.ruleFor(req.Intent); r.PerDay > 0 && quota == quotaUnchecked {
+// submitUnlessRanAsKey is like submitRequest before the quota is checked, but first applies checkKey.
+func (d *Desk) submitUnlessRanAsKey(ctx context.Context, req *driver.Request, user User) (driver.Known, error) {
+	decideWith := func(key *driver.Known) func(driver.Known) (driver.Step, error) {
+		return func(known driver.Known) (driver.Step, error) {
+			if err := d.checkKey(req, known, cmp.Or(key, known.Key)); err != nil { // [Q16]
+				return driver.Step{}, err
+			}
+			return d.planSubmission(req, user, known, quotaUnchecked)
+		}
+	}
+	r, _ := d.rules.ruleFor(req.Intent)
+	if r.PerDay == 0 {
+		withKey := rules.WithKeyRead(ctx, rules.KeyOperationID(&d.identity, req))
+		if known, err := d.applyStepAndEmit(withKey, req.ID, decideWith(nil)); !errors.Is(err, errNeedsKey) {
+			return known, err
+		}
+	}
+	key, err := d.findKey(ctx, req)
+	if err != nil {
+		return driver.Known{}, err
+	}
+	decide := decideWith(key)
+	if r.PerDay > 0 {
 		// A new request needs its quota slot before it can be written, and a read is the cheapest way to detect that it
 		// is new.
 		known, err := d.find(ctx, req.ID)
@@ -128,6 +114,15 @@ func (d *Desk) submitRequest(
 		}
 	}
 	return d.applyStepAndEmit(ctx, req.ID, decide)
+}
+
+// submitRequest writes the step from planSubmission, and returns the resulting state.
+func (d *Desk) submitRequest(
+	ctx context.Context, req *driver.Request, user User, quota quotaState,
+) (driver.Known, error) {
+	return d.applyStepAndEmit(ctx, req.ID, func(known driver.Known) (driver.Step, error) {
+		return d.planSubmission(req, user, known, quota)
+	})
 }
 
 func (d *Desk) checkRequest(req *driver.Request) error {

@@ -150,7 +150,7 @@ func (r response) error(server, requestID string) error {
 			err.Reason = rules.ReasonUsed // an older server sends no reason, and a newer one can send an unknown one
 		}
 		if r.problem.Unused {
-			return api.MarkUnused(err)
+			return rules.MarkUnused(err)
 		}
 		return err
 	case name == "no such call":

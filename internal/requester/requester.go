@@ -59,15 +59,6 @@ func (r Request) Run(ctx context.Context) (pawl.Operation, error) {
 
 // start submits the request, and executes its grant if it has one.
 func (r Request) start(ctx context.Context) state {
-	// Under a rule with approvers, Ask would save a request for an action that has already started under a key. An
-	// approval would then run it again [Q19].
-	keyed := r.readKey(ctx)
-	if keyed.blocksRequest() {
-		if keyed.op.ID != "" {
-			return r.reread(ctx, keyed)
-		}
-		return keyed
-	}
 	grant, err := r.Ask(ctx)
 	if driver.ClassOf(err) == driver.ErrPending {
 		return state{err: withStatus(err, ErrWaiting)}
@@ -77,7 +68,7 @@ func (r Request) start(ctx context.Context) state {
 	}
 	s := r.call(ctx, r.Gate.Execute, grant)
 	if driver.ReasonOf(s.err) == rules.ReasonSessionChanged { // a new session may only read the operation [M5]
-		s = r.call(ctx, r.Gate.Status, grant)
+		s = r.call(ctx, r.Gate.Status, grant) // [Q19]
 	}
 	if s.op.ID == "" {
 		s = r.explainEnd(ctx, s.err)

@@ -171,15 +171,6 @@ func TestRunNeverRejectsAnActionThatCanStillRun(t *testing.T) { // [C2]
 	}
 }
 
-func TestRunRequestsNothingIfTheKeyCantBeRead(t *testing.T) { // [Q19]
-	withFixture(t, func(f *fixture) {
-		_, err := f.hooked("Status", func() error { return driver.ErrUnavailable }).Run(f.Context())
-		f.want(err, pawl.ErrUnavailable)
-		_, err = f.desk.Result(f.Context(), f.request)
-		f.want(err, pawl.ErrNotFound)
-	})
-}
-
 // A caller that looks for ErrWithdrawn must not get a final error without it.
 func TestRunRetriesIfItCantReadHowTheRequestEnded(t *testing.T) {
 	withFixture(t, func(f *fixture) {
@@ -248,37 +239,22 @@ func TestRunWithoutAHandlerWaitsForAWorker(t *testing.T) {
 	}
 }
 
-// Only processes that disagree about the rules can start one action under both a key and a request.
-func TestOneFailureDoesNotHideTheOtherRun(t *testing.T) { // [Q19]
-	for _, first := range []string{"the key", "the request"} {
-		withFixture(t, func(f *fixture) {
-			key := pawl.Request{Under: pawl.Key(f.request.ID), Caller: f.request.For, Intent: f.request.Intent}
-			f.ask()
-			must.Succeed(f, approvals.Release(f.Context(), f.gate.Store(), "refund.create"))
-			keyed, _ := pawl.ExecuteFunc(f.Context(), f.gate, key,
-				func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) { return pawl.Pending(""), nil })
-			settle := func(id string, outcome pawl.Outcome) {
-				must.Succeed(f, f.gate.Observe(f.Context(),
-					pawl.Observation{OperationID: id, Intent: key.Intent, Outcome: outcome, Source: "webhook"}))
-			}
-			time.AfterFunc(time.Second, func() {
-				requested := f.approve().OperationID
-				f.work(pawl.Pending(""))
-				failed, succeeded := keyed.ID, requested
-				if first == "the request" {
-					failed, succeeded = requested, keyed.ID
-				}
-				settle(succeeded, pawl.Succeeded("re_1"))
-				settle(failed, pawl.Failed("declined"))
-			})
-			f.request.Wait = time.Minute
-			for range 2 {
-				if _, err := f.desk.Run(f.Context(), f.request); err != nil {
-					f.Errorf("after %s has failed, got %v", first, err)
-				}
-			}
+func TestFailedKeyDoesNotHideAnOpenRequest(t *testing.T) { // [Q19]
+	withFixture(t, func(f *fixture) {
+		key := pawl.Request{Under: pawl.Key(f.request.ID), Caller: f.request.For, Intent: f.request.Intent}
+		f.ask()
+		must.Succeed(f, approvals.Release(f.Context(), f.gate.Store(), "refund.create"))
+		keyed, _ := pawl.ExecuteFunc(f.Context(), f.gate, key,
+			func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) { return pawl.Pending(""), nil })
+		time.AfterFunc(time.Second, func() {
+			must.Succeed(f, f.gate.Observe(f.Context(), pawl.Observation{
+				OperationID: keyed.ID, Intent: key.Intent, Outcome: pawl.Failed("declined"), Source: "webhook",
+			}))
 		})
-	}
+		f.request.Wait = time.Minute
+		_, err := f.desk.Run(f.Context(), f.request)
+		f.want(err, approvals.ErrWaiting)
+	})
 }
 
 func TestResultFindsAnActionThatStartsBetweenItsReads(t *testing.T) {

@@ -1,0 +1,231 @@
+package approvals_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/memstore"
+)
+
+// These tests use one name as both an idempotency key and a request's ID, while its kind gains or loses a rule.
+
+func keyOf(name, amount string) pawl.Request {
+	return pawl.Request{Under: pawl.Key(name), Caller: alice, Intent: usd(amount)}
+}
+
+func (w *fixture) release() {
+	must.Succeed(w.T, approvals.Release(w.Context(), w.store, Credit{}.Kind()))
+}
+
+func (w *fixture) restoreRules() { w.desk = w.newDesk(defaultRules()...) }
+
+// startPending starts an action that stays pending at the provider.
+func (w *fixture) startPending(r pawl.Request) pawl.Operation {
+	op, err := pawl.ExecuteFunc(w.Context(), w.gate, r,
+		func(context.Context, pawl.Call[Credit]) (pawl.Outcome, error) { return pawl.Pending(""), nil })
+	w.wantErr("a pending action", err, pawl.ErrPending)
+	return op
+}
+
+func TestKeyReturnsItsRequestsOperation(t *testing.T) { // [Q20]
+	onEachStore(t, func(w *fixture) {
+		must.Value(w.ask("paid", usd("5.00")))
+		paid, key := must.Value(w.execute("paid", alice)), keyOf("paid", "5.00")
+		wantPaid := func(what string, call func(context.Context, pawl.Request) (pawl.Operation, error)) {
+			if op, err := call(w.Context(), key); err != nil || op.ID != paid.ID {
+				w.Errorf("%s returns %+v, %v", what, op, err)
+			}
+		}
+		wantPaid("Execute before the release", w.gate.Execute)
+		w.release()
+		for range 2 {
+			wantPaid("Execute", w.gate.Execute)
+		}
+		w.billing.precheckErr = errors.New("the order has no balance")
+		wantPaid("Execute with a failing Precheck", w.gate.Execute)
+		w.billing.precheckErr = nil
+
+		key.Caller.Generation = "tuesday"
+		w.wantReason("a new session", errOfExecute(w.gate.Execute(w.Context(), key)),
+			pawl.ErrNotConfirmed, "session_changed")
+		wantPaid("Status", w.gate.Status)
+		wantPaid("Wait", w.gate.Wait)
+
+		onlyKeys := w.gate.Within(pawl.Limits{Issuers: []string{""}}) // [S1] it can't see requests
+		w.wantErr("Execute within limits", errOfExecute(onlyKeys.Execute(w.Context(), key)), pawl.ErrNotConfirmed)
+		w.wantErr("Status within limits", errOfExecute(onlyKeys.Status(w.Context(), key)), pawl.ErrNotFound)
+		key.Intent = nil
+		w.wantErr("Status without an intent", errOfExecute(w.gate.Status(w.Context(), key)), pawl.ErrNotFound)
+		w.wantCalls(1)
+	})
+}
+
+func TestKeyAwaitsItsApprovedRequest(t *testing.T) { // [Q20]
+	onEachStore(t, func(w *fixture) {
+		must.Value(w.ask("approved", usd("5.00")))
+		key := keyOf("approved", "5.00")
+		wantProvisional := func(what string) {
+			w.wantReason(what, errOfExecute(w.gate.Execute(w.Context(), key)), pawl.ErrNotConfirmed, "unapproved")
+		}
+		wantProvisional("before the release")
+		w.release()
+		wantProvisional("after the release")
+		w.billing.precheckErr = errors.New("the order has no balance")
+		wantProvisional("with a failing Precheck")
+		w.billing.precheckErr = nil
+		w.wantErr("Status", errOfExecute(w.gate.Status(w.Context(), key)), pawl.ErrNotFound)
+		w.wantCalls(0)
+
+		must.Value(w.desk.Withdraw(w.Context(), alice, "approved", ""))
+		must.Value(w.gate.Execute(w.Context(), key))
+		w.wantCalls(1)
+	})
+}
+
+func TestAnotherActionStillRunsUnderItsKey(t *testing.T) { // [Q20]
+	w := newMemFixture(t)
+	for _, id := range []string{"invalidated", "waiting", "denied"} {
+		_, err := w.ask(id, usd("250.00"))
+		w.wantErr("Ask", err, pawl.ErrPending)
+	}
+	w.wantErr("Approve", w.approve(bob, "invalidated"), nil)
+	w.wantErr("Deny", w.answer(w.desk.Deny, bob, w.seenToken(bob, "denied"), "no"), nil)
+	must.Succeed(t, admin.InvalidateGrants(t.Context(), w.store))
+	for _, id := range []string{"expired", "failed", "other details", "other user"} {
+		must.Value(w.ask(id, usd("5.00")))
+	}
+	must.Value(w.execute("other details", alice))
+	must.Value(w.execute("other user", alice))
+	w.billing.fail = true
+	w.wantErr("a declined action", errOfExecute(w.execute("failed", alice)), pawl.ErrFailed)
+	w.billing.fail = false
+	w.advanceClock(time.Hour)
+	w.release()
+
+	ofEve := keyOf("other user", "5.00")
+	ofEve.Caller = eve
+	for _, key := range []pawl.Request{
+		keyOf("invalidated", "250.00"), keyOf("waiting", "250.00"), keyOf("denied", "250.00"),
+		keyOf("expired", "5.00"), keyOf("failed", "5.00"), keyOf("other details", "6.00"), ofEve,
+	} {
+		calls := len(w.billing.recordedCalls())
+		w.wantErr("Status", errOfExecute(w.gate.Status(t.Context(), key)), pawl.ErrNotFound)
+		w.wantErr("Execute", errOfExecute(w.gate.Execute(t.Context(), key)), nil)
+		w.wantCalls(calls + 1)
+	}
+}
+
+func TestOneFormsFailureDoesNotHideTheOthersSuccess(t *testing.T) { // [Q16, Q20]
+	w := newMemFixture(t)
+	must.Value(w.ask("request first", usd("5.00")))
+	w.billing.fail = true
+	w.wantErr("the request", errOfExecute(w.execute("request first", alice)), pawl.ErrFailed)
+	w.release()
+	w.wantErr("the key", errOfExecute(w.gate.Execute(t.Context(), keyOf("key first", "5.00"))), pawl.ErrFailed)
+	w.billing.fail = false
+	must.Value(w.gate.Execute(t.Context(), keyOf("request first", "5.00")))
+	w.restoreRules()
+
+	for _, id := range []string{"request first", "key first"} {
+		ran := must.Value(w.desk.Run(t.Context(), approvals.Request{ID: id, For: alice, Intent: usd("5.00")}))
+		for _, gate := range []*pawl.Gate{w.gate, w.openGate(true)} { // only the first reads before it inserts
+			if op, err := gate.Execute(t.Context(), keyOf(id, "5.00")); err != nil || op.ID != ran.ID {
+				t.Errorf("%s: the key returns %+v, %v", id, op, err)
+			}
+		}
+	}
+}
+
+func TestWaitForAKeyWhoseRequestFails(t *testing.T) { // [Q20]
+	w := newMemFixture(t)
+	grant := must.Value(w.ask("pending", usd("5.00")))
+	op := w.startPending(pawl.Request{Under: grant, Caller: alice})
+	reads := make(chan struct{}, 100)
+	w.store = signalingStore{Store: w.store.(*memstore.Store), reads: reads}
+	gate := w.openGate(true)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		// The key can now run, so the error must be neither a failure nor "not found".
+		w.wantErr("Wait", errOfExecute(gate.Wait(t.Context(), keyOf("pending", "5.00"))), pawl.ErrNotConfirmed)
+	})
+	<-reads // the key's
+	<-reads // the request's
+	must.Succeed(t, gate.Observe(t.Context(),
+		pawl.Observation{OperationID: op.ID, Intent: usd("5.00"), Outcome: pawl.Failed("closed"), Source: "webhook"}))
+	waiting.Wait()
+}
+
+// A signalingStore signals the end of each Find.
+type signalingStore struct {
+	*memstore.Store
+	reads chan struct{}
+}
+
+func (s signalingStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	defer func() { s.reads <- struct{}{} }()
+	return s.Store.Find(ctx, id)
+}
+
+func TestRequestDoesNotRepeatItsKey(t *testing.T) { // [Q16]
+	onEachStore(t, func(w *fixture) { w.checkRequestsOfKeys() })
+}
+
+func (w *fixture) checkRequestsOfKeys() {
+	_, err := w.ask("saved", usd("251.00"))
+	w.wantErr("Ask", err, pawl.ErrPending)
+	w.release()
+	amounts := map[string]string{"automatic": "5.00", "manual": "250.00", "saved": "251.00"}
+	for id, amount := range amounts {
+		must.Value(w.gate.Execute(w.Context(), keyOf(id, amount)))
+	}
+	w.startPending(keyOf("pending", "252.00"))
+	amounts["pending"] = "252.00"
+	w.restoreRules()
+
+	var asking sync.WaitGroup // a store can read several keys in one batch
+	for id, amount := range amounts {
+		asking.Go(func() {
+			_, err := w.ask(id, usd(amount))
+			w.wantReason(id, err, pawl.ErrKeyReused, "used_as_key")
+		})
+	}
+	asking.Wait()
+	w.wantErr("Get", errOf(w.desk.Get(w.Context(), alice, "manual")), pawl.ErrNotFound)
+	w.wantReason("Approve", w.approve(bob, "saved"), pawl.ErrRefused, "used_as_key")
+	w.wantErr("Deny", w.answer(w.desk.Deny, bob, w.seenToken(bob, "saved"), "paid already"), nil)
+	_, err = w.ask("saved", usd("251.00"))
+	w.wantReason("after the denial", err, pawl.ErrKeyReused, "used_as_key")
+	w.wantCalls(3)
+}
+
+// An olderStore is written for version 1.2: it neither reads a request's key, nor checks a key's request.
+type olderStore struct{ *memstore.Store }
+
+func (s olderStore) Identity() driver.Identity {
+	identity := s.Store.Identity()
+	identity.TakesRequestID = false
+	return identity
+}
+
+func (s olderStore) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
+	return s.Store.Consider(ctx, id, func(known driver.Known) (driver.Step, error) {
+		known.Key = nil
+		return decide(known)
+	})
+}
+
+func TestRequestDoesNotRepeatItsKeyOnAnOlderStore(t *testing.T) { // [Q16]
+	w := newFixtureWithoutRules(t, olderStore{must.Value(memstore.New(nil))})
+	w.restoreRules()
+	w.checkRequestsOfKeys()
+}

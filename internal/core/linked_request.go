@@ -1,0 +1,54 @@
+package core
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// If an approval request has started a key's action under the same name, or still can, the store doesn't admit the key.
+// This file finds that request, so that every response for the key describes it [Q20].
+
+// requestIDOf returns the ID that an approval request with the name of t's key would have. It is zero if t has no key,
+// or the store doesn't check such requests.
+func (g *Gate) requestIDOf(t rules.Target) driver.OperationID {
+	if !t.Use.IsKey() || !g.identity.TakesRequestID {
+		return driver.OperationID{}
+	}
+	return rules.GrantOperationID(g.identity, t.Caller.Tenant, t.Use.Name)
+}
+
+// findLinkedRequest returns the records of the approval request that takes the place of t's key, or nil. own has the
+// key's own records. Without an intent, it finds nothing, because one name can be in use for different actions.
+func (g *Gate) findLinkedRequest(
+	ctx context.Context, t rules.Target, own driver.Known, timeout time.Duration,
+) (*driver.Known, error) {
+	hasOwnOutcome := own.Operation != nil && own.Operation.Status != driver.Failed
+	if hasOwnOutcome || t.Intent.Kind == "" || !g.limits.Allow(t.Caller.Tenant, t.Intent.Kind, t.Use.Issuer) {
+		return nil, nil
+	}
+	key := driver.NewOperation{Intent: t.Intent, Caller: t.Caller, RequestID: g.requestIDOf(t)}
+	if key.RequestID == (driver.OperationID{}) {
+		return nil, nil
+	}
+	request, err := g.findWithin(ctx, key.RequestID, timeout)
+	if err != nil || !rules.RequestBlocksKey(&g.identity, &key, request) {
+		return nil, err
+	}
+	return &request, nil
+}
+
+// explainLinkedRequest returns the response for a key whose place an approval request takes. If there is no such
+// request, it returns a zero operation and no error.
+func (g *Gate) explainLinkedRequest(ctx context.Context, t rules.Target, own driver.Known) (driver.Operation, error) {
+	request, err := g.findLinkedRequest(ctx, t, own, g.identity.Timings.StoreCallTimeout)
+	if err != nil {
+		return driver.Operation{}, wrapReadError(err)
+	}
+	if request == nil {
+		return driver.Operation{}, nil
+	}
+	return g.view().ExplainLinkedRequest(t, *request)
+}

@@ -1,0 +1,87 @@
+package rules
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// An idempotency key and an approval request are separate records, with different operation IDs. They are linked if
+// they have the same name, caller, and intent, as after a kind has gained or lost its rule. Each side reads the other's
+// record before it starts the action [Q16, Q20]. PostgreSQL checks RequestBlocksKey in pgstore/sql/admit.sql.
+
+// RequestBlocksKey reports whether an approval request has started the action of a key's admission, or still can.
+// request is a snapshot of the records under key.RequestID.
+func RequestBlocksKey(store *driver.Identity, key *driver.NewOperation, request driver.Known) bool {
+	grant := request.Grant
+	if !FromRequest(driver.TermsStored, request) || grant.Intent != key.Intent || !grant.For.SameIdentity(key.Caller) {
+		return false
+	}
+	if op := request.Operation; op != nil {
+		return op.Status != driver.Failed && op.Status != driver.Revoked
+	}
+	// An admission that has passed its deadline check can still commit for up to PurgeMargin.
+	margin := effectiveLimits(store, request).AdmissionLeeway + store.Timings.PurgeMargin
+	return grant.Epoch == request.Epoch.Number && !isPastDeadline(grant.ExpiresAt, margin, request.Now)
+}
+
+// ExplainLinkedRequest is like [View.Explain], for a key for which [RequestBlocksKey] holds. It returns the request's
+// operation, or a provisional error if that hasn't started or is outside the limits.
+func (v View) ExplainLinkedRequest(key Target, request driver.Known) (driver.Operation, error) {
+	if request.Operation != nil && v.Visible(*request.Operation, key.Caller) {
+		key.ID, key.Use = request.Request.ID, request.Request.Use
+		return v.Explain(key, request)
+	}
+	return driver.Operation{}, KeyAwaitsRequest(key.Use.Name)
+}
+
+// KeyAwaitsRequest returns the provisional error for a key whose action can run under an approval request instead.
+func KeyAwaitsRequest(name string) error {
+	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonUnapproved, Text: fmt.Sprintf(
+		"the same action was approved as the request %s, and can run under that approval, "+
+			"so this key started nothing; retry with the same key, or withdraw the request first", Quoted(name))}
+}
+
+// KeyBlocksRequest reports whether a key has started the action of an approval request, and hasn't failed. key is a
+// snapshot of the records under [KeyOperationID].
+func KeyBlocksRequest(store *driver.Identity, request *driver.Request, key driver.Known) bool {
+	op := key.Operation
+	return op != nil && op.Status != driver.Failed &&
+		Compare(store.Secret, *op, driver.Use{Name: request.Use.Name}, request.Intent, request.For).Intent
+}
+
+// KeyOperationID returns the ID that a request's action has if its requester uses the request's ID as a key.
+func KeyOperationID(store *driver.Identity, request *driver.Request) driver.OperationID {
+	return OperationID(store.Secret, driver.Use{Name: request.Use.Name}, request.For)
+}
+
+type keyReadKey struct{}
+
+// WithKeyRead tells a store that the caller of Consider also needs the records under id, which it reads separately
+// unless the store sets driver.Known.Key.
+func WithKeyRead(ctx context.Context, id driver.OperationID) context.Context {
+	return context.WithValue(ctx, keyReadKey{}, id)
+}
+
+// WantedKey returns the ID from [WithKeyRead], or false if ctx has none.
+func WantedKey(ctx context.Context) (driver.OperationID, bool) {
+	id, ok := ctx.Value(keyReadKey{}).(driver.OperationID)
+	return id, ok
+}
+
+// MarkUnused adds to the ErrNotFound of a status read that the caller has a grant or an approval request under which
+// nothing has started: one with the grant's ID, or one that blocks the key. The error keeps its text, class, and
+// reason.
+func MarkUnused(notFound error) error { return unusedError{notFound} }
+
+// IsUnused reports whether err comes from [MarkUnused], in this process or on a server.
+func IsUnused(err error) bool {
+	_, isMarked := errors.AsType[unusedError](err)
+	return isMarked
+}
+
+type unusedError struct{ error }
+
+func (u unusedError) Unwrap() error { return u.error }
