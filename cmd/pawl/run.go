@@ -98,8 +98,12 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err := c.checkServerTimeout(ctx, b, request); err != nil {
 			return err
 		}
-		if err := c.awaitApproval(ctx, b, request); err != nil {
+		linked, err := c.authorize(ctx, b, request)
+		if err != nil {
 			return err
+		}
+		if linked.ID != "" {
+			return c.reportEarlierRun(ctx, b, linked)
 		}
 		response, err := worker.Admit(ctx, b, request)
 		if response.Operation.ID != "" && response.Task.Token == "" { // the operation exists, but isn't ours
@@ -136,6 +140,22 @@ func (c *runCommand) Run(ctx context.Context) error {
 		}
 		return x.perform(ctx, worker.Owner{Backend: b, Task: response})
 	})
+}
+
+// authorize waits until this run may use its grant or key. If the same action has started in the run's other form, it
+// returns that operation instead.
+func (c *runCommand) authorize(ctx context.Context, b backend, r api.Request) (linked pawl.Operation, _ error) {
+	linked, err := c.findLinkedRun(ctx, b, r)
+	if err != nil || linked.ID != "" {
+		return linked, err
+	}
+	err = c.awaitApproval(ctx, b, r)
+	if err != nil || !c.Ask {
+		return pawl.Operation{}, err
+	}
+	// The rule can have been removed for a part of the wait.
+	linked, err = c.findLinkedRun(ctx, b, r)
+	return linked, rules.KeepUncertain(err) // [C2]
 }
 
 // checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless

@@ -55,6 +55,9 @@ func (c *runCommand) addCommandToIntent() error {
 // awaitApproval requests approval and waits for the decision. Without --ask, it only checks that the grant wasn't
 // approved for a different command.
 func (c *runCommand) awaitApproval(ctx context.Context, b backend, r api.Request) error {
+	if c.Grant == "" {
+		return nil
+	}
 	if !c.Ask {
 		return c.checkApprovedCommand(ctx, b, c.Grant, r.Caller)
 	}
@@ -162,9 +165,6 @@ func (c *runCommand) checkDerivedID(ctx context.Context, b backend, ours api.Ask
 // checkApprovedCommand rejects a grant whose approval request specifies a different command. id is the grant ID or the
 // operation ID. A grant that was issued directly always passes, because Pawl doesn't interpret its details.
 func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id string, caller *api.Caller) error {
-	if c.Grant == "" {
-		return nil
-	}
 	review, err := b.Review(ctx, id, caller)
 	if driver.ClassOf(err) == driver.ErrNotFound || rules.IsUnsupported(err) { // [C1] the grant isn't from a request
 		return nil
@@ -179,7 +179,7 @@ func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id str
 	const text = "the approvers approved another command as %q, so this run started nothing; " +
 		"to see that command, run pawl approvals %s"
 	arguments := review.OperationID + formatFlag("tenant", review.Tenant) + c.selection()
-	return rules.Refused(rules.ReasonIntent, text, c.Grant, arguments)
+	return rules.Refused(rules.ReasonIntent, text, cmp.Or(c.Grant, c.Key), arguments)
 }
 
 // recheckAdmittedTask calls checkApprovedCommand again, by operation ID, once the operation exists. If the check fails,
