@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
@@ -44,6 +45,7 @@ func appChanges() map[string][2]appVersion {
 			with(func(v *appVersion) { v.method, v.rule = "once", "none" }),
 			with(func(v *appVersion) { v.rule = "free: true" }),
 		},
+		"add a manual rule": {with(func(v *appVersion) { v.method, v.rule = "once", "none" }), original},
 	}
 }
 
@@ -105,6 +107,11 @@ func TestDeployCausesNoHarm(t *testing.T) {
 		server.kill()
 		must.Succeed(t, server.configure("sqlite:pawl.db", kinds))
 		must.Succeed(t, server.start())
+		for _, d := range deployments {
+			if d.addsRule() && phase.name == "after the rollback" {
+				s.run(t, server.dir, nil, server.binary, "release", d.kind, "--config", "pawl.yaml")
+			}
+		}
 		var running sync.WaitGroup
 		var failed sync.Map
 		for name, d := range deployments {
@@ -122,7 +129,7 @@ func TestDeployCausesNoHarm(t *testing.T) {
 	}
 }
 
-// After the first rule is added, an approver denies the repeat of an action that has already run under a key.
+// A request waits while its rule is removed, and its action runs under a key. Then the rule returns.
 func TestDenialDoesNotHideAKeyedAction(t *testing.T) {
 	t.Parallel()
 	s := requireTools(t)
@@ -131,17 +138,24 @@ func TestDenialDoesNotHideAKeyedAction(t *testing.T) {
 		if l.name == golang || l.name == pythonAsync { // package approvals tests Go, whose calls name a key or a grant
 			continue
 		}
-		kinds := map[string]kindConfig{"a.b": {rule: "none"}, "unused": {}}
-		server := must.Value(newServer(t.Context(), binary, t.TempDir(), kinds))
+		server := must.Value(newServer(t.Context(), binary, t.TempDir(), map[string]kindConfig{"a.b": {}}))
 		t.Cleanup(server.kill)
-		d := newDeployment(t, server, l, "a.b", appChanges()["add the first rule"])
-		failure := d.playPhase(0, func(d *deployment) {
-			d.want(d.app.do(d.submit(0, "17")), "done")
+		d := newDeployment(t, server, l, "a.b", appChanges()["add a manual rule"])
+		restart := func(k kindConfig) {
 			server.kill()
-			d.check(server.configure("sqlite:pawl.db", map[string]kindConfig{"a.b": {}}))
+			d.check(server.configure("sqlite:pawl.db", map[string]kindConfig{"a.b": k, "unused": {}}))
 			d.check(server.start())
+		}
+		failure := d.playPhase(0, func(d *deployment) {
 			repeat := d.submit(1, "17")
 			d.want(d.app.do(repeat), "waiting")
+			restart(kindConfig{rule: "none"})
+			s.run(t, server.dir, nil, binary, "release", "a.b", "--config", "pawl.yaml")
+			d.want(d.app.do(d.submit(0, "17")), "done")
+			restart(kindConfig{})
+			if err := d.answer("bob", "17", true); driver.ReasonOf(err) != "used_as_key" {
+				d.failf("the approval returns %v", err)
+			}
 			d.check(d.answer("bob", "17", false))
 			for _, repeat.Do = range []string{"ask", "status", "execute", "withdraw"} {
 				d.want(d.app.do(repeat), "done")
@@ -171,6 +185,9 @@ func newDeployment(t *testing.T, s *server, l language, kind string, versions [2
 	}
 	return d
 }
+
+// addsRule reports whether the deploy switches from keys to approval requests, and its rollback switches back.
+func (d *deployment) addsRule() bool { return d.versions[0].method != d.versions[1].method }
 
 // kindsOf returns the server's settings for a version. The first version's kind keeps its rule after a rename.
 func (d *deployment) kindsOf(t *testing.T, version int) map[string]kindConfig {
@@ -301,6 +318,11 @@ func (d *deployment) retryOnSecondVersion() {
 		click.Details = second.detailsOf(order)
 		d.want(d.app.begin(click).result(), "done", "waiting", "unknown", "Unavailable", "Reused")
 	}
+	if d.addsRule() && second.rule == "" { // the application exits before its worker starts this one
+		d.want(d.app.do(d.submit(1, "approved late")), "waiting")
+		d.check(d.answer("bob", "approved late", true))
+		d.orders = append(d.orders, "approved late")
+	}
 }
 
 // retryAll checks the second version's replies. Every order runs in the end, so none may get a final rejection.
@@ -318,6 +340,10 @@ func (d *deployment) retryAll() {
 }
 
 func (d *deployment) finishOpenWork() {
+	if d.addsRule() { // the job queue retries, under keys, the orders that were approved [Q20]
+		d.want(d.app.do(d.submit(0, "new")), "done")
+		d.want(d.app.begin(d.submit(0, d.orders[len(d.orders)-1])).result(), "done", "unknown", "Unavailable")
+	}
 	d.app.do(command{Do: "worker"})
 	for _, order := range d.orders {
 		d.awaitDone(d.submit(0, order))

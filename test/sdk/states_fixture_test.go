@@ -209,7 +209,7 @@ func (f *stateFixture) openClient(token string, handlers ...pawl.Handler) *clien
 }
 
 // openPackage opens a client in a program, and returns a function that sends it a command about Alice's request.
-func (f *stateFixture) openPackage(p *program) func(command) message {
+func (f *stateFixture) openPackage(p *program, fields ...string) func(command) message {
 	call := func(c command) message {
 		c.Client, c.Kind, c.ID, c.User, c.Details = f.Name(), stateKind, stateID, "alice", f.details()
 		_, done := p.send(c)
@@ -223,7 +223,8 @@ func (f *stateFixture) openPackage(p *program) func(command) message {
 	p.mu.Lock()
 	p.providers[stateKind] = f.provider
 	p.mu.Unlock()
-	if m := call(command{Do: "open", Server: f.serve(), Token: appToken, Kinds: []string{stateKind}}); m.Error != "" {
+	open := command{Do: "open", Server: f.serve(), Token: appToken, Kinds: []string{stateKind}, Fields: fields}
+	if m := call(open); m.Error != "" {
 		f.Fatalf("the client didn't open: %s: %s", m.Error, m.Text)
 	}
 	f.Cleanup(func() { call(command{Do: "close"}) })

@@ -119,12 +119,13 @@ func requestStates() []requestState {
 			f.amount = smallAmount
 			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
 		}},
-		{
-			name: "key, then approvers", result: "succeeded", run: "succeeded", goOnly: "ask saves a request",
-			setUp: func(f *stateFixture) {
-				f.runAsKey(f.intent(), pawl.Succeeded(refundID))
-			},
-		},
+		{name: "key, then approvers", result: "succeeded", run: "succeeded", setUp: func(f *stateFixture) {
+			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
+		}},
+		{name: "waiting, then key", result: "succeeded", run: "succeeded", setUp: func(f *stateFixture) {
+			f.ask()
+			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
+		}},
 		{name: "denial, then key", result: "succeeded", run: "succeeded", setUp: func(f *stateFixture) {
 			f.deny()
 			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
@@ -277,5 +278,44 @@ func TestPackagesAgreeWithRunAndResult(t *testing.T) {
 					})
 			})
 		}
+	}
+}
+
+// After a rollback to keys, once returns what the request has done, and starts nothing that the request can.
+func TestPackagesFindTheRequestOfAKey(t *testing.T) { // [Q20]
+	t.Parallel()
+	r := &harness{tools: requireTools(t)}
+	earlier := pawl.Caller{Principal: "alice", Generation: "earlier"}
+	for _, l := range r.languages(t, r.newProject(t))[1:] { // package approvals tests Go
+		p := r.start(t, l)
+		for name, c := range map[string]struct {
+			setUp  func(*stateFixture)
+			fields []string // that the action declares
+			want   string
+		}{
+			"another session": {setUp: func(f *stateFixture) { f.runElsewhere(earlier, pawl.Succeeded(refundID)) }, want: "done"},
+			"approved":        {setUp: (*stateFixture).approve, want: "Unavailable"},
+			"other fields":    {setUp: (*stateFixture).approve, fields: []string{"order", "total"}, want: "waiting"},
+		} {
+			t.Run(l.name+"/"+name, func(t *testing.T) {
+				f := newStateFixture(t)
+				c.setUp(f)
+				must.Succeed(t, approvals.Release(t.Context(), f.store, stateKind))
+				m := f.openPackage(p, c.fields...)(command{Do: "once"})
+				if got := cmp.Or(m.Error, m.Status); got != c.want || len(f.provider.callsOf("perform")) > 0 {
+					t.Errorf("once returns %s, want %s and no call: %s", got, c.want, m.Text)
+				}
+			})
+		}
+	}
+}
+
+func TestClientWithoutTheHandlerAwaitsTheRequestOfAKey(t *testing.T) { // [Q20]
+	f := newStateFixture(t)
+	f.approve()
+	c := f.openClient(appToken, pawl.Handle[pawl.Intent](goHandler{kind: "receipt.send"}))
+	_, err := c.Execute(t.Context(), pawl.Request{Under: pawl.Key(stateID), Caller: alice(), Intent: f.intent()})
+	if !errors.Is(err, pawl.ErrNotConfirmed) {
+		t.Errorf("got %v, although a worker can still start the action", err)
 	}
 }

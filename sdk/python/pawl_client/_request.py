@@ -121,7 +121,7 @@ class Request:
                     return self._respond_with_review(review)
         except Problem as problem:
             if problem.reason == "used_as_key":
-                return self._respond_with_started(self._key, problem)
+                return self._respond_with_started(self._key, intent, problem)
             if problem.reason != "revoked" and problem.type != "expired":
                 raise
             return self._deliver(Completion(self._explain_refusal(problem)))
@@ -170,7 +170,15 @@ class Request:
         """Responds with the state of a key or a grant, and reports whether it has one. It starts nothing."""
         if "grant" in under:  # it can belong to an approval request, which runs without this call
             return self._respond_if_requested(intent)
-        return self._respond_if_started(under, intent)
+        return self._respond_if_started(under, intent) or "key" in under and self._respond_if_approved(intent)
+
+    def _respond_if_approved(self, intent: JSON) -> bool:
+        """Before its kind lost its rule, a key's action can have been approved, and can then run without this call."""
+        review = self._fetch(self._review_path(), is_review, None)
+        if not review or review["status"] != "approved" or review.get("details") != intent["details"]:
+            return False
+        self._respond_with_review(review)
+        return True
 
     def _respond_if_requested(self, intent: JSON) -> bool:
         review = self._fetch(self._review_path(), is_review, None)
@@ -187,17 +195,18 @@ class Request:
             self._respond(operation)
         return operation is not None
 
-    def _respond_with_started(self, under: JSON, problem: Problem) -> None:
-        """Responds with the operation that a rejection points to."""
+    def _respond_with_started(self, under: JSON, intent: JSON, problem: Problem) -> None:
+        """Responds with the operation that a rejection points to. With the intent, a key finds its request's too."""
         self._exists_on_server = True
-        if not self._respond_if_started(under):
+        if not self._respond_if_started(under, intent):
             raise problem
 
     def _respond_with_review(self, review: JSON) -> None:
         """Responds with a request's state once it is settled or the caller's wait ends."""
         result = _result.from_review(review, self._server.address.link(review))
         result = self._await_outcome(result, "approvals")
-        if result.status != "refused" or not self._respond_if_ran_as_key(review.get("details")):
+        says_nothing_ran = result.status == "refused" or result.reason == "approval_pending"
+        if not says_nothing_ran or not self._respond_if_ran_as_key(review.get("details")):
             self._deliver(Completion(result))
 
     def _respond_if_ran_as_key(self, details: JSON | None) -> bool:
@@ -272,7 +281,7 @@ class Request:
                     return
                 return self._deliver(Completion(self._explain_refusal(problem)))
             if problem.is_provisional and problem.reason == "session_changed":  # only reading the status is allowed
-                return self._respond_with_started(request["under"], problem)
+                return self._respond_with_started(request["under"], request["intent"], problem)
             raise
         while response:
             task = Task(response.body["operation"], response.body["task"], response.stopwatch, self._id or None)

@@ -146,7 +146,9 @@ export class Request {
       }
     } catch (error) {
       const problem = asProblem(error);
-      if (problem.reason === "used_as_key") return this.#respondWithStarted({ key: this.#id }, problem);
+      if (problem.reason === "used_as_key") {
+        return this.#respondWithStarted({ key: this.#id }, submission.intent, problem);
+      }
       if (problem.reason !== "revoked" && !problem.is("expired")) throw problem;
       return this.#resolve(await this.#explainRefusal(problem));
     }
@@ -176,11 +178,7 @@ export class Request {
   async #runUnder(under: Under, details: Details): Promise<void> {
     const intent = { kind: this.#kind.name, details };
     const misfit = await this.#kind.describeMisfit(details);
-    if (misfit) {
-      // A grant can belong to an approval request, which runs without this call.
-      const exists = "grant" in under ? this.#respondIfRequested(intent) : this.#respondIfStarted(under, intent);
-      return replayOrReject(misfit, exists);
-    }
+    if (misfit) return replayOrReject(misfit, this.#respondIfExists(under, intent));
     await warnOfMismatches(this.#session, this.#kind);
     return this.#runAction({ under, intent, caller: this.#caller });
   }
@@ -190,6 +188,13 @@ export class Request {
     if (review) return this.#respondWithReview(review);
     const exists = (await this.#respondIfStarted({ key: this.#id })) || (await this.#respondIfStarted(this.#grant));
     if (!exists) this.#resolve(undefined);
+  }
+
+  /** Responds with the state of a key or a grant, and reports whether it has one. It starts nothing. */
+  async #respondIfExists(under: Under, intent: Intent): Promise<boolean> {
+    // A grant can belong to an approval request, which runs without this call.
+    if ("grant" in under) return this.#respondIfRequested(intent);
+    return (await this.#respondIfStarted(under, intent)) || ("key" in under && this.#respondIfApproved(intent));
   }
 
   async #respondIfRequested(intent: Intent): Promise<boolean> {
@@ -210,17 +215,26 @@ export class Request {
     return operation !== undefined;
   }
 
-  /** Responds with the operation that a rejection points to. */
-  async #respondWithStarted(under: Under, problem: Problem): Promise<void> {
+  /** Before its kind lost its rule, a key's action can have been approved, and can then run without this call. */
+  async #respondIfApproved(intent: Intent): Promise<boolean> {
+    const review = await this.#fetchReview();
+    if (review?.status !== "approved" || !areEqual(review.details, intent.details)) return false;
+    await this.#respondWithReview(review);
+    return true;
+  }
+
+  /** Responds with the operation that a rejection points to. With the intent, a key finds its request's too. */
+  async #respondWithStarted(under: Under, intent: Intent, problem: Problem): Promise<void> {
     this.#existsOnServer = true;
-    if (!(await this.#respondIfStarted(under))) throw problem;
+    if (!(await this.#respondIfStarted(under, intent))) throw problem;
   }
 
   /** Responds with a request's state once it is settled or the caller's wait ends. */
   async #respondWithReview(review: Review): Promise<void> {
     const read = (body: Review) => fromReview(body, this.#session.server.url);
     const result = await this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
-    if (result.status !== "refused" || !(await this.#respondIfRanAsKey(review.details))) this.#resolve(result);
+    const saysNothingRan = result.status === "refused" || result.reason === "approval_pending";
+    if (!saysNothingRan || !(await this.#respondIfRanAsKey(review.details))) this.#resolve(result);
   }
 
   /** Before its kind had a rule, the same action can have run with once, so "nothing happened" could be false. */
@@ -307,7 +321,7 @@ export class Request {
         return this.#resolve(await this.#explainRefusal(problem));
       }
       if (problem.isProvisional && problem.reason === "session_changed") {
-        return this.#respondWithStarted(request.under, problem); // only reading the status is allowed
+        return this.#respondWithStarted(request.under, request.intent, problem); // only reading is allowed
       }
       throw problem;
     }
