@@ -29,6 +29,9 @@
 // The faults last about 150 simulated seconds, and recovery then has up to 15 minutes. Finally, some operations are
 // erased or get contradictory reports, and each grant is used again before and after its purge.
 //
+// Every tenth history is of another type, which rule_lifecycle_test.go describes: a kind gains and loses its rule while
+// jobs are retried as keys and as approval requests. No job may get a second call after one has taken effect.
+//
 // # Invariants
 //
 // The simulation checks these after each write, provider call, and response, against the provider's ledger and its own

@@ -74,6 +74,11 @@ func playHistory(t *testing.T, seed uint64, issuer *issuer) *simulation {
 	synctest.Test(t, func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, seed)
 		w.setUp()
+		if seed%lifecycleEvery == 0 {
+			w.playRuleLifecycle()
+			return
+		}
+		w.startOrders()
 		w.runWithFaults()
 		w.awaitRecovery()
 		w.shutDown()
@@ -92,6 +97,9 @@ func (w *simulation) setUp() {
 	w.start = time.Now()
 	w.scenario = chooseScenario(w.rng)
 	w.logf(allOrders, "scenario %+v", w.scenario)
+}
+
+func (w *simulation) startOrders() {
 	for i := range ordersPerHistory {
 		w.orders = append(w.orders, w.newOrder(i))
 	}

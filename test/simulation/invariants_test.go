@@ -70,6 +70,7 @@ func (w *simulation) checkAdmission(ctx context.Context, op driver.Operation) {
 	o := w.byID[op.ID]
 	validFor := op.GrantExpiry.Sub(op.CreatedAt)
 	switch {
+	case o == nil: // a job
 	case o.purged: // [P1]
 		w.violatef(o, "a grant is used again after its purge")
 	case op.Caller.IdentityProvider != "": // [A5]

@@ -177,6 +177,9 @@ func (w *simulation) identifyOrder(id driver.OperationID, records driver.Known) 
 	default:
 		return nil
 	}
+	if len(w.orders) == 0 { // the history has jobs instead; see playRuleLifecycle
+		return nil
+	}
 	o := w.orders[slices.IndexFunc(w.orders, func(o *order) bool { return o.name == principal })]
 	if o.id != uuid.Nil {
 		w.violatef(o, "the order has a second operation ID")

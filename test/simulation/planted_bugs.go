@@ -221,6 +221,27 @@ func authorizationBugs() []Bug {
 			DetectedAs: "despite a final rejection by Precheck",
 		},
 		{
+			Name:       "a key repeats its request",
+			File:       "internal/core/linked_request.go",
+			Old:        "if !t.Use.IsKey() ||",
+			New:        "if BUG || !t.Use.IsKey() ||",
+			DetectedAs: "a second call follows a rule change",
+		},
+		{
+			Name:       "a request repeats its key",
+			File:       "internal/desk/linked_key.go",
+			Old:        "case !rules.KeyBlocksRequest(",
+			New:        "case BUG || !rules.KeyBlocksRequest(",
+			DetectedAs: "a second call follows a rule change",
+		},
+		{
+			Name:       "an approval repeats a key",
+			File:       "internal/desk/linked_key.go",
+			Old:        "if err != nil || !rules.KeyBlocksRequest(",
+			New:        "if BUG || err != nil || !rules.KeyBlocksRequest(",
+			DetectedAs: "a second call follows a rule change",
+		},
+		{
 			Name:       "an exhausted quota approves",
 			File:       "internal/desk/quota.go",
 			Old:        "case taken:",

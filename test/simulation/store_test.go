@@ -227,6 +227,9 @@ type permit struct {
 func (l faultyStore) observePermit(ctx context.Context, op driver.Operation, added bool) {
 	w := l.from.sim
 	o := w.byID[op.ID]
+	if o == nil { // a job
+		return
+	}
 	p := permit{holder: l.from, requestedAt: time.Now(), grantedAt: time.Now(), leaseUntil: op.LeaseUntil}
 	if sender, ok := ctx.Value(originKey{}).(origin); ok && sender.process.runsTasks {
 		p.holder, p.requestedAt = sender.process, sender.sentAt
