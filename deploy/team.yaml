@@ -17,7 +17,8 @@ credentials:
 approvals:
   - {kind: refund.create, role: lead, start_at_once: true} # the application's worker runs each refund
 
-# The application must name each requester by their address at this domain, or by a name in people.
+# Each requester's name must be in people, such as under other_names, or be an address at this domain.
+# Don't change the names that a deployed application sends: under a new name, earlier idempotency keys run again.
 people_domain: example.com
 
 # List each approver by email address, with their sub at the identity provider and any second address.

@@ -24,7 +24,9 @@ type guideChange struct {
 	code     [2]string // before and after
 }
 
-func (c guideChange) isFirstRule() bool { return c.section == "Add the first approval rule" }
+func (c guideChange) isFirstRule() bool {
+	return strings.HasPrefix(c.section, "Add the first approval rule")
+}
 
 func readGuideChanges(page string) (changes []guideChange) {
 	diff := regexp.MustCompile("(?s)```diff\n \\S+ (\\w+)\n(.*?)```") // its first line names the language
@@ -113,13 +115,19 @@ func (c guideChange) run(t *testing.T, s *server, dir string, version int, args 
 	if c.isFirstRule() {
 		step, want = "submit", []string{call, ""}[version]
 	}
-	program := exec.CommandContext(t.Context(), args[0], slices.Concat(args[1:], []string{step, c.name, details})...)
-	program.Dir = dir
-	program.Env = []string{"PAWL_SERVER=" + s.url(), "PAWL_TOKEN=" + appToken}
-	var log strings.Builder
-	program.Stderr = &log
-	if got, err := program.Output(); err != nil || string(got) != want {
-		t.Errorf("%s in %s, %s: printed %q, want %q; %v\n%s", c.section, c.language, step, got, want, err, &log)
+	outputs := map[string]string{c.name: want} // by ID
+	if c.isFirstRule() && version == 1 {
+		outputs[c.name+"-new"] = call
+	}
+	for id, want := range outputs {
+		program := exec.CommandContext(t.Context(), args[0], slices.Concat(args[1:], []string{step, id, details})...)
+		program.Dir = dir
+		program.Env = []string{"PAWL_SERVER=" + s.url(), "PAWL_TOKEN=" + appToken}
+		var log strings.Builder
+		program.Stderr = &log
+		if got, err := program.Output(); err != nil || string(got) != want {
+			t.Errorf("%s in %s, %s: printed %q, want %q; %v\n%s", c.section, c.language, step, got, want, err, &log)
+		}
 	}
 }
 
