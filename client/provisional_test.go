@@ -143,7 +143,12 @@ func testProvisionalRejections(t *testing.T, w *fixture, s *approvalServer, g ga
 		}
 		wantFinal("another caller", pawl.Request{Under: r.Under, Caller: bob, Intent: r.Intent})
 		wantFinal("another intent", pawl.Request{Under: r.Under, Caller: alice, Intent: credit{"B", amount}})
-		wantFinal("a key", pawl.Request{Under: pawl.Key(amount), Caller: alice, Intent: r.Intent})
+		key := pawl.Request{Under: pawl.Key(amount), Caller: alice, Intent: r.Intent}
+		if state == "waiting" {
+			wantFinal("a key", key)
+		} else if _, err := g.Execute(t.Context(), key); driver.ClassOf(err) != driver.ErrNotConfirmed { // [Q20]
+			t.Errorf("the key of an approved request: got %v, want ErrNotConfirmed", err)
+		}
 		_, err = s.desk.Withdraw(t.Context(), alice, amount, "")
 		noError(t, err)
 		wantFinal("withdrawn", r)

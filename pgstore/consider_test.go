@@ -28,7 +28,7 @@ func TestRoundTripsOfAnApprovedAction(t *testing.T) {
 		rule asking.Rule
 		want int
 	}{
-		"auto-approved":    {asking.Rule{Kind: "refund", Free: true}, 5},
+		"auto-approved":    {asking.Rule{Kind: "refund", Free: true}, 4},
 		"with a quota":     {asking.Rule{Kind: "refund", Free: true, PerDay: 10}, 7},
 		"with an approver": {asking.Rule{Kind: "refund"}, 7},
 	} {
@@ -82,8 +82,8 @@ func TestRoundTripsOfAnAutoApprovedTask(t *testing.T) {
 		report := api.TaskReport{Token: task.Task.Token, Outcome: api.Outcome{Status: api.Succeeded}}
 		wantError(t, errorOf(session.ReportTask(t.Context(), task.Operation.ID, report)), "")
 	}
-	if got := trips.Load(); got != 5 {
-		t.Errorf("the action took %d round trips, want 5", got)
+	if got := trips.Load(); got != 4 {
+		t.Errorf("the action took %d round trips, want 4", got)
 	}
 }
 

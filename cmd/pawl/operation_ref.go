@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -131,6 +132,8 @@ func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Op
 	}
 	keyed, keyErr := b.Status(ctx, api.Request{Under: api.Under{"key": ref.ID}, From: ref.from()})
 	switch {
+	case keyErr == nil && isGrant && ref.ranAsKeyInstead(ctx, b, keyed):
+		return keyed, nil
 	case keyErr == nil && isGrant:
 		ref.warnOfKey(keyed.ID, string(keyed.Status))
 	case keyErr == nil:
@@ -139,6 +142,22 @@ func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Op
 		return o, ref.explainMissingKey(grantErr, keyErr)
 	}
 	return o, grantErr
+}
+
+// ranAsKeyInstead reports whether the ID is an approval request whose action has started under the key instead. The
+// request's own status would then say that nothing happened [Q16].
+func (ref callerOperationRef) ranAsKeyInstead(ctx context.Context, b backend, keyed api.Operation) bool {
+	review, err := findReview(ctx, b, ref.ID, ref.from().Caller)
+	if err != nil || review == nil || keyed.Status == pawl.StatusFailed {
+		return false
+	}
+	saysNothingRan := slices.Contains([]string{
+		rules.RequestWaiting, rules.RequestDenied, rules.RequestWithdrawn, rules.RequestExpired, driver.Failed.String(),
+	}, review.Status)
+	ran, keyErr := rules.NewIntent(keyed.Kind, keyed.Details)
+	requested, requestErr := rules.NewIntent(review.Kind, review.Details)
+	plain, _ := withoutCommand(api.Intent{Kind: review.Kind, Details: review.Details})
+	return saysNothingRan && keyErr == nil && requestErr == nil && (ran == requested || ran == plain)
 }
 
 // warnOfKey names the operation of a key that has the same name as a grant.

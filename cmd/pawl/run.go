@@ -98,12 +98,9 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err := c.checkServerTimeout(ctx, b, request); err != nil {
 			return err
 		}
-		linked, err := c.authorize(ctx, b, request)
+		request, err := c.authorize(ctx, b, request)
 		if err != nil {
 			return err
-		}
-		if linked.ID != "" {
-			return c.reportEarlierRun(ctx, b, linked)
 		}
 		response, err := worker.Admit(ctx, b, request)
 		if response.Operation.ID != "" && response.Task.Token == "" { // the operation exists, but isn't ours
@@ -142,20 +139,19 @@ func (c *runCommand) Run(ctx context.Context) error {
 	})
 }
 
-// authorize waits until this run may use its grant or key. If the same action has started in the run's other form, it
-// returns that operation instead.
-func (c *runCommand) authorize(ctx context.Context, b backend, r api.Request) (linked pawl.Operation, _ error) {
-	linked, err := c.findLinkedRun(ctx, b, r)
-	if err != nil || linked.ID != "" {
-		return linked, err
+// authorize waits until this run may use its grant or key, and returns the request to admit. That is r, unless the same
+// action has started in the run's other form.
+func (c *runCommand) authorize(ctx context.Context, b backend, r api.Request) (api.Request, error) {
+	other, err := c.findOtherForm(ctx, b, r)
+	if err != nil || other != nil {
+		return *cmp.Or(other, &r), err
 	}
-	err = c.awaitApproval(ctx, b, r)
-	if err != nil || !c.Ask {
-		return pawl.Operation{}, err
+	if err := c.awaitApproval(ctx, b, r); err != nil || !c.Ask {
+		return r, err
 	}
 	// The rule can have been removed for a part of the wait.
-	linked, err = c.findLinkedRun(ctx, b, r)
-	return linked, rules.KeepUncertain(err) // [C2]
+	other, err = c.findOtherForm(ctx, b, r)
+	return *cmp.Or(other, &r), rules.KeepUncertain(err) // [C2]
 }
 
 // checkServerTimeout returns ErrMisconfigured if a server gives the kind less time than the command can take, unless

@@ -38,14 +38,10 @@ func (c *runCommand) addCommandToIntent() error {
 			"--key is for an action without approval; with --ask, replace it with%s", formatFlag("grant", c.Key))
 	}
 	intent, err := rules.NewIntent(cmp.Or(c.Kind, rules.CommandKind), []byte(cmp.Or(c.Details, "{}")))
-	var fields map[string]json.RawMessage
-	if err != nil || json.Unmarshal([]byte(intent.Details), &fields) != nil || fields["command"] != nil {
-		return cmp.Or(err, driver.Errorf(driver.ErrInvalid,
-			"with --ask, the command field of --details is reserved for the command itself; use another name"))
+	if err != nil {
+		return err
 	}
-	fields["command"], _ = json.Marshal(c.Command)
-	details, _ := json.Marshal(fields)
-	intent, err = rules.NewIntent(intent.Kind, details)
+	intent, err = withCommand(intent, c.Command)
 	c.Kind, c.Details = intent.Kind, intent.Details
 	c.hasDerivedID = c.Grant == ""
 	c.Grant = cmp.Or(c.Grant, commandRequestID(c.Kind, c.Details))
@@ -165,15 +161,12 @@ func (c *runCommand) checkDerivedID(ctx context.Context, b backend, ours api.Ask
 // checkApprovedCommand rejects a grant whose approval request specifies a different command. id is the grant ID or the
 // operation ID. A grant that was issued directly always passes, because Pawl doesn't interpret its details.
 func (c *runCommand) checkApprovedCommand(ctx context.Context, b backend, id string, caller *api.Caller) error {
-	review, err := b.Review(ctx, id, caller)
-	if driver.ClassOf(err) == driver.ErrNotFound || rules.IsUnsupported(err) { // [C1] the grant isn't from a request
-		return nil
-	}
-	if err != nil {
+	review, err := findReview(ctx, b, id, caller)
+	if err != nil || review == nil { // [C1] the grant may not be from a request
 		return err
 	}
 	if !c.hasDifferentCommand(review.Details) {
-		warnOfOtherDirectory(review)
+		warnOfOtherDirectory(*review)
 		return nil
 	}
 	const text = "the approvers approved another command as %q, so this run started nothing; " +

@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -40,4 +41,37 @@ credentials:
 	d.run("pawl release deploy")
 	run("--for alice --key asked", 0)
 	run("--for bob --key asked", 1)
+}
+
+// The token's issuers hide the other form's operation, which must not look like a missing one [Q16, Q20].
+func TestRun_OneIDRunsOnceWithALimitedToken(t *testing.T) {
+	t.Parallel()
+	const config = `store: sqlite:pawl.db
+listen: 127.0.0.1:0
+credentials:
+  keys: {token_file: app.token, principal: ci, rights: [execute], issuers: [""]}
+`
+	d := startWithTokens(t, config)
+	realm := regexp.MustCompile(`realm = (\S+)`).FindStringSubmatch(d.run("pawl check"))[1]
+	grants := "  grants: {token_file: bob.token, principal: ci, rights: [execute], issuers: [" + realm + "]}\n"
+	restartWith := func(rules string) {
+		d.signal(os.Kill)
+		d.write("pawl.yaml", config+grants+rules)
+		d.start()
+	}
+	run := func(token, flags string, code int, words ...string) {
+		t.Helper()
+		server := "PAWL_TOKEN_FILE=" + token + " pawl run --server " + d.url
+		wantShell(t, d.dir, server+" --kind deploy --timeout 15s "+flags+" -- true", code, words...)
+	}
+	run("app.token", "--key keyed", 0)
+
+	restartWith("approvals: [{kind: deploy, free: true}]")
+	run("bob.token", "--ask --grant keyed", 6, "started nothing", "issuers")
+	run("bob.token", "--ask --grant asked", 0)
+
+	restartWith("")
+	d.run("pawl release deploy")
+	run("app.token", "--key asked", 4, "started nothing", "issuers")
+	run("app.token", "--key new", 0)
 }

@@ -40,6 +40,16 @@ func (g *Gate) findLinkedRequest(
 	return &request, nil
 }
 
+// hidesKeyOfRequest reports whether t's key has started t's action, and the gate's limits allow approval requests for
+// that action, but not keys. Requesting approval would reveal the same [Q16].
+func (g *Gate) hidesKeyOfRequest(t rules.Target, own driver.Known) bool {
+	if !t.Use.IsKey() || t.Intent.Kind == "" || g.limits.Allow(t.Caller.Tenant, t.Intent.Kind, t.Use.Issuer) {
+		return false
+	}
+	return g.limits.Allow(t.Caller.Tenant, t.Intent.Kind, g.identity.Realm) &&
+		rules.KeyBlocksRequest(&g.identity, &driver.Request{Use: t.Use, Intent: t.Intent, For: t.Caller}, own)
+}
+
 // explainLinkedRequest returns the response for a key whose place an approval request takes. If there is no such
 // request, it returns a zero operation and no error.
 func (g *Gate) explainLinkedRequest(ctx context.Context, t rules.Target, own driver.Known) (driver.Operation, error) {

@@ -40,7 +40,7 @@ func (g *Gate) readOperation(ctx context.Context, r Request, timeout time.Durati
 		return driver.Operation{}, err
 	case request != nil && request.Operation != nil && g.view().Visible(*request.Operation, target.Caller): // [Q20]
 		return *request.Operation, nil
-	case request != nil:
+	case request != nil, g.hidesKeyOfRequest(target, found):
 		return driver.Operation{}, rules.MarkUnused(rules.NotFound())
 	case found.Operation == nil || !g.view().Visible(*found.Operation, target.Caller):
 		return driver.Operation{}, rules.NotFound()

@@ -40,8 +40,9 @@ func (v View) ExplainLinkedRequest(key Target, request driver.Known) (driver.Ope
 // KeyAwaitsRequest returns the provisional error for a key whose action can run under an approval request instead.
 func KeyAwaitsRequest(name string) error {
 	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonUnapproved, Text: fmt.Sprintf(
-		"the same action was approved as the request %s, and can run under that approval, "+
-			"so this key started nothing; retry with the same key, or withdraw the request first", Quoted(name))}
+		"the same action was approved as the request %s, so this key started nothing; "+
+			"retry with the same key to get that request's outcome, or withdraw the request; "+
+			"if your token has issuers, they must include the store's realm", Quoted(name))}
 }
 
 // KeyBlocksRequest reports whether a key has started the action of an approval request, and hasn't failed. key is a
@@ -71,9 +72,9 @@ func WantedKey(ctx context.Context) (driver.OperationID, bool) {
 	return id, ok
 }
 
-// MarkUnused adds to the ErrNotFound of a status read that the caller has a grant or an approval request under which
-// nothing has started: one with the grant's ID, or one that blocks the key. The error keeps its text, class, and
-// reason.
+// MarkUnused adds to the ErrNotFound of a status read that the ID is in use all the same. For a grant, the caller has a
+// grant or an approval request under which nothing has started. For a key, the same action was approved or has started,
+// but has no operation within the gate's limits. The error keeps its text, class, and reason.
 func MarkUnused(notFound error) error { return unusedError{notFound} }
 
 // IsUnused reports whether err comes from [MarkUnused], in this process or on a server.

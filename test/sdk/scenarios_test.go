@@ -163,7 +163,7 @@ func requests() []scenario {
 		}},
 		{name: "an approval covers nothing else", play: func(w *fixture) {
 			a := w.openApproved(setup{})
-			w.want(a.do(command{Do: "once"}), "NotAllowed")
+			w.want(a.do(command{Do: "once", Details: details{"order": "17", "amount": "9999.00"}}), "NotAllowed")
 			w.want(a.do(command{Do: "ask", Details: details{"order": "17", "amount": "9999.00"}}), "Reused")
 			w.want(a.do(command{Do: "ask", User: "mallory"}), "Reused")
 			w.want(a.ask(), "done")

@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -41,6 +42,8 @@ type stateFixture struct {
 
 	requester pawl.Caller
 	amount    string
+
+	moreRights []service.Right // of the application's token
 }
 
 func newStateFixture(t *testing.T) *stateFixture {
@@ -187,7 +190,9 @@ func (f *stateFixture) awaitStatus(status string) approvals.Review {
 // serve returns the URL of a server that also has the handler.
 func (f *stateFixture) serve() string {
 	tokens := service.Tokens{
-		service.HashToken(appToken): {Rights: []service.Right{service.Execute, service.Approve, service.OnBehalf}},
+		service.HashToken(appToken): {
+			Rights: append([]service.Right{service.Execute, service.Approve, service.OnBehalf}, f.moreRights...),
+		},
 		service.HashToken(aliceToken): {
 			Caller: pawl.Caller{Principal: "alice", Scopes: []string{"lead"}},
 			Rights: []service.Right{service.Execute, service.Approve},
@@ -211,7 +216,7 @@ func (f *stateFixture) openClient(token string, handlers ...pawl.Handler) *clien
 // openPackage opens a client in a program, and returns a function that sends it a command about Alice's request.
 func (f *stateFixture) openPackage(p *program, fields ...string) func(command) message {
 	call := func(c command) message {
-		c.Client, c.Kind, c.ID, c.User, c.Details = f.Name(), stateKind, stateID, "alice", f.details()
+		c.Client, c.Kind, c.ID, c.User, c.Details = f.Name(), stateKind, stateID, cmp.Or(c.User, "alice"), f.details()
 		_, done := p.send(c)
 		select {
 		case m := <-done:

@@ -13,6 +13,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/service"
 )
 
 // A requestState is one state of an approval request's ID, with what its requester learns in it.
@@ -278,6 +279,24 @@ func TestPackagesAgreeWithRunAndResult(t *testing.T) {
 					})
 			})
 		}
+	}
+}
+
+// The recipe for a fixed caller reads that caller's status, which must not describe the real user's request.
+func TestStatusIgnoresAnotherUsersRequest(t *testing.T) {
+	t.Parallel()
+	r := &harness{tools: requireTools(t)}
+	for _, l := range r.languages(t, r.newProject(t))[1:] { // Go's Status reads no requests
+		p := r.start(t, l)
+		t.Run(l.name, func(t *testing.T) {
+			f := newStateFixture(t)
+			f.approve()
+			f.moreRights = []service.Right{service.Audit}
+			call := f.openPackage(p)
+			if m := call(command{Do: "status", User: "shop"}); m.Error != "" || m.Status != "" {
+				t.Errorf("the status for another user is %q, %q; want none", m.Status, m.Error)
+			}
+		})
 	}
 }
 

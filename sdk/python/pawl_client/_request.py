@@ -152,7 +152,7 @@ class Request:
         self._run({"under": under, "intent": intent, **self._identity})
 
     def status(self) -> None:
-        if review := self._fetch(self._review_path(), is_review, None):
+        if review := self._fetch_own_review():
             self._respond_with_review(review)
         elif not self._respond_if_started(self._key) and not self._respond_if_started(self._grant):
             self._deliver(Completion(None))
@@ -174,7 +174,7 @@ class Request:
 
     def _respond_if_approved(self, intent: JSON) -> bool:
         """Before its kind lost its rule, a key's action can have been approved, and can then run without this call."""
-        review = self._fetch(self._review_path(), is_review, None)
+        review = self._fetch_own_review()
         if not review or review["status"] != "approved" or review.get("details") != intent["details"]:
             return False
         self._respond_with_review(review)
@@ -216,6 +216,13 @@ class Request:
             return False
         self._respond(operation)
         return True
+
+    def _fetch_own_review(self) -> JSON | None:
+        """A token that can audit reads every user's requests, but another user's says nothing about this user's key."""
+        review = self._fetch(self._review_path(), is_review, None)
+        if review and self._identity and review.get("for") != self._identity["caller"]["principal"]:
+            return None
+        return review
 
     def _fetch_operation(self, under: JSON, intent: JSON | None = None) -> JSON | None:
         request = {"under": under, **self._identity}

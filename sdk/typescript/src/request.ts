@@ -184,7 +184,7 @@ export class Request {
   }
 
   async status(): Promise<void> {
-    const review = await this.#fetchReview();
+    const review = await this.#fetchOwnReview();
     if (review) return this.#respondWithReview(review);
     const exists = (await this.#respondIfStarted({ key: this.#id })) || (await this.#respondIfStarted(this.#grant));
     if (!exists) this.#resolve(undefined);
@@ -217,7 +217,7 @@ export class Request {
 
   /** Before its kind lost its rule, a key's action can have been approved, and can then run without this call. */
   async #respondIfApproved(intent: Intent): Promise<boolean> {
-    const review = await this.#fetchReview();
+    const review = await this.#fetchOwnReview();
     if (review?.status !== "approved" || !areEqual(review.details, intent.details)) return false;
     await this.#respondWithReview(review);
     return true;
@@ -276,6 +276,12 @@ export class Request {
 
   #fetchReview(): Promise<Review | undefined> {
     return this.#fetch(this.#reviewPath(), isReview);
+  }
+
+  /** A token that can audit reads every user's requests, but another user's says nothing about this user's key. */
+  async #fetchOwnReview(): Promise<Review | undefined> {
+    const review = await this.#fetchReview();
+    return this.#caller && review?.for !== this.#caller.principal ? undefined : review;
   }
 
   #reviewPath(): string {

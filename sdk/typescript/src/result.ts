@@ -57,6 +57,7 @@ export type Operation = Outcome & {
 /** The API's representation of an approval request. */
 export type Review = Operation & {
   operation_id: string;
+  for?: string;
   link?: string;
   unclear?: string;
   approved?: string[];
