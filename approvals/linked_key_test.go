@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -206,6 +207,24 @@ func (w *fixture) checkRequestsOfKeys() {
 	w.wantCalls(3)
 }
 
+// A denial says that nothing ran, which is false if the key ran during the wait.
+func TestKeyRunsWhileItsRequestWaits(t *testing.T) { // [Q16]
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemFixture(t)
+		var asking sync.WaitGroup
+		asking.Go(func() {
+			request := approvals.Request{ID: "waiting", For: alice, Intent: usd("250.00"), Wait: time.Minute}
+			_, err := w.desk.Ask(t.Context(), request)
+			w.wantReason("Ask", err, pawl.ErrKeyReused, "used_as_key")
+		})
+		synctest.Wait()
+		w.release()
+		must.Value(w.gate.Execute(t.Context(), keyOf("waiting", "250.00")))
+		w.wantErr("Deny", w.answer(w.desk.Deny, bob, w.seenToken(bob, "waiting"), "paid already"), nil)
+		asking.Wait()
+	})
+}
+
 // An olderStore is written for version 1.2: it neither reads a request's key, nor checks a key's request.
 type olderStore struct{ *memstore.Store }
 
@@ -228,4 +247,22 @@ func TestRequestDoesNotRepeatItsKeyOnAnOlderStore(t *testing.T) { // [Q16]
 	w := newFixtureWithoutRules(t, olderStore{must.Value(memstore.New(nil))})
 	w.restoreRules()
 	w.checkRequestsOfKeys()
+}
+
+// If both forms ran before the upgrade, each must keep its own outcome.
+func TestKeyThatRanKeepsItsOperation(t *testing.T) { // [Q20]
+	store := must.Value(memstore.New(nil))
+	w := newFixtureWithoutRules(t, olderStore{store})
+	w.restoreRules()
+	must.Value(w.ask("twice", usd("5.00")))
+	must.Value(w.execute("twice", alice))
+	w.release()
+	own := must.Value(w.gate.Execute(t.Context(), keyOf("twice", "5.00")))
+
+	w.store = store
+	upgraded := w.openGate(true)
+	if op, err := upgraded.Status(t.Context(), keyOf("twice", "5.00")); err != nil || op.ID != own.ID {
+		t.Errorf("Status returns %+v, %v; want operation %s", op, err, own.ID)
+	}
+	w.wantCalls(2)
 }

@@ -72,7 +72,7 @@ func WantedKey(ctx context.Context) (driver.OperationID, bool) {
 	return id, ok
 }
 
-// MarkUnused adds to the ErrNotFound of a status read that the ID is in use all the same. For a grant, the caller has a
+// MarkUnused adds to the ErrNotFound of a status read that the ID is still in use. For a grant, the caller has a
 // grant or an approval request under which nothing has started. For a key, the same action was approved or has started,
 // but has no operation within the gate's limits. The error keeps its text, class, and reason.
 func MarkUnused(notFound error) error { return unusedError{notFound} }

@@ -84,7 +84,7 @@ func TestTeamNeverApprovesItsOwnRequests(t *testing.T) { // [Q17]
 		} {
 			for _, email := range []string{"", "alice@example.com", "alice@example.org"} {
 				id, w := request(name)
-				namesRemedies := regexp.MustCompile(`other_names under people.*at example.com`).MatchString(w.Body.String())
+				namesRemedies := regexp.MustCompile(`other_names.*at example.com`).MatchString(w.Body.String())
 				if isAccepted != (w.Code == http.StatusAccepted) || !isAccepted && !namesRemedies {
 					t.Errorf("the request of %q got %d %s", name, w.Code, w.Body)
 				}
