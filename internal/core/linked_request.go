@@ -51,14 +51,17 @@ func (g *Gate) hidesKeyOfRequest(t rules.Target, own driver.Known) bool {
 }
 
 // explainLinkedRequest returns the response for a key whose place an approval request takes. If there is no such
-// request, it returns a zero operation and no error.
-func (g *Gate) explainLinkedRequest(ctx context.Context, t rules.Target, own driver.Known) (driver.Operation, error) {
+// request, isLinked is false.
+func (g *Gate) explainLinkedRequest(
+	ctx context.Context, t rules.Target, own driver.Known,
+) (op driver.Operation, isLinked bool, err error) {
 	request, err := g.findLinkedRequest(ctx, t, own, g.identity.Timings.StoreCallTimeout)
 	if err != nil {
-		return driver.Operation{}, wrapReadError(err)
+		return driver.Operation{}, false, wrapReadError(err)
 	}
 	if request == nil {
-		return driver.Operation{}, nil
+		return driver.Operation{}, false, nil
 	}
-	return g.view().ExplainLinkedRequest(t, *request)
+	op, err = g.view().ExplainLinkedRequest(t, *request)
+	return op, true, err
 }

@@ -123,3 +123,14 @@ func (g *Gate) Observe(ctx context.Context, ob rules.Observation) (driver.Operat
 	defer cancel()
 	return g.saveObservation(ctx, ob)
 }
+
+func (g *Gate) find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	return g.findWithin(ctx, id, g.identity.Timings.StoreCallTimeout)
+}
+
+// findWithin reads the operation, grant, and approval request that are stored under id.
+func (g *Gate) findWithin(ctx context.Context, id driver.OperationID, timeout time.Duration) (driver.Known, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return g.store.Find(ctx, id)
+}
