@@ -59,4 +59,11 @@ func TestNotices_LateAdmission(t *testing.T) {
 	settle(slow)
 	p.advance(t, s.identity.Timings.PurgeMargin+time.Second)
 	take("when the slow one settled", slow)
+
+	pending := mustAdmit(t, s, keyedOp(s))
+	p.advance(t, 4*24*time.Hour)
+	take("while it is pending")
+	settle(pending)
+	p.advance(t, 5*time.Minute)
+	take("five minutes after an outcome that took four days", pending)
 }

@@ -102,6 +102,10 @@ var mutants = []mutant{
 	{"notices: earlier settlements have one", "now.Add(-time.Minute)", "time.Unix(0, 0)", "an earlier settlement"},
 	{"notices: lost with the sender that took it", "taken[i].DueAt = taken[i].Attempts+1, now.Add(lease)", "taken[i].DueAt = taken[i].Attempts+1, time.Time{}", "a notice without an answer"},
 	{"notices: a late answer counts", "|| r.notices[n.Event].Attempts != n.Attempts", "", "an answer counts only"},
+	{"stalls: a page ends within a tie", "i >= limit && r.operation.RecoverAt.After(last)", "i >= limit", "no stalled operation"},
+	{"stalls: announced as soon as they are due", "now.Sub(o.RecoverAt) >= overdue", "now.Sub(o.RecoverAt) >= 0", "only overdue"},
+	{"stalls: announced after each restart", "r.notices[driver.EventStalled] == nil &&", "", "a stalled operation has one"},
+	{"stalls: a late drop counts", "&& r.notices[n.Event].Attempts == n.Attempts", "", "a dropped notice"},
 	{"pace: reads, then writes", "s.rateLimits[receiver] = next", pause + "s.rateLimits[receiver] = next", "many senders change"}, // [Q14]
 	{"pace: all receivers have one", "next := decide(s.rateLimits[receiver], now)", "receiver = \"\"; next := decide(s.rateLimits[receiver], now)", "each receiver has"},
 	{"pace: the process's clock", "decide(s.rateLimits[receiver], now)", "decide(s.rateLimits[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},

@@ -85,7 +85,7 @@ func Run(t *testing.T, create New) {
 	for _, group := range []checks{
 		admissionChecks(), raceChecks(), grantChecks(), changeChecks(), recoveryChecks(), listChecks(),
 		retentionChecks(), failureChecks(), notificationChecks(), rateLimitChecks(), backlogChecks(),
-		approvalChecks(), quotaChecks(), auditLogChecks(), keyRetentionChecks(), progressChecks(),
+		approvalChecks(), quotaChecks(), auditLogChecks(), keyRetentionChecks(), progressChecks(), stallChecks(),
 	} {
 		for name, check := range group {
 			t.Run(name, func(t *testing.T) {
