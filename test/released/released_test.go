@@ -84,6 +84,10 @@ func TestBinariesStayCompatible(t *testing.T) {
 		// The tests above read a release's stored data. Those below compare its programs.
 		waiting.Wait()
 		releasedtest.SkipOlderUnlessLong(t, release)
+		if release.AtLeast(releasedtest.Seventh) {
+			onEach := func(t *testing.T) { onEachStore(t, release, v.testSharedNotifications) }
+			waiting.Go(func() { t.Run("notifications", onEach) })
+		}
 		if release.AtLeast(releasedtest.Third) {
 			t.Run("responses of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Responses) })
 			t.Run("output of 0.3", func(t *testing.T) { compare(t, v.released, v.current, v03Output) })
