@@ -54,7 +54,8 @@ func (c *Client) StartTask(ctx context.Context, operationID, token string) (Task
 }
 
 // ReportTask records the outcome of a task's provider call, and returns the operation. If another process has taken
-// over, a success or a failure is still recorded, and any other outcome is rejected with [driver.ErrNotOwner].
+// over, a success or a failure is still recorded, and any other outcome is rejected with [driver.ErrNotOwner]. If
+// the operation has already succeeded, or the provider has declined it, ReportTask returns that outcome and no error.
 func (c *Client) ReportTask(ctx context.Context, operationID, token string, out pawl.Outcome) (pawl.Operation, error) {
 	return c.reportOutcome(ctx, operationID, token, api.OutcomeOf(core.Unwrap(out)))
 }

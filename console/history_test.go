@@ -191,7 +191,7 @@ func TestActionHasOneLabelOnEveryPage(t *testing.T) {
 		}
 	}
 	bob.get("health").wantText(200, "3 problems need attention")
-	s.signIn("dana").get("").wantText(200, "1 approved action never ran")
+	s.signIn("dana").get("").wantText(200, "2 approved actions never ran or are stalled")
 	s.signIn("gil").get("").wantText(200, "!never ran")
 	s.clock.Advance(25 * time.Hour)
 	bob.get("").wantText(200, "!never ran")

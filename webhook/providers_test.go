@@ -105,11 +105,12 @@ func TestMismatchIsDetectedAfterErasure(t *testing.T) {
 	}
 }
 
-// All of these reports flag the operation. Only a failure after the provider's success means that money was returned.
-func TestOnlyFailureAfterProviderSuccessIsAReversal(t *testing.T) {
+// All of these reports flag the operation. Only the provider's own success and failure, in either order, suggest that
+// money was returned.
+func TestOnlyProvidersSuccessAndFailureAreAReversal(t *testing.T) {
 	for reports, wantReversal := range map[string]bool{
-		"succeeded declined": true, "succeeded declined succeeded": true,
-		"declined succeeded": false, "succeeded declined second": false, "resolved declined": false,
+		"succeeded declined": true, "succeeded declined succeeded": true, "declined succeeded": true,
+		"declined resolved": false, "succeeded declined second": false, "resolved declined": false,
 	} {
 		w := newFixture(t)
 		for report := range strings.FieldsSeq(reports) {

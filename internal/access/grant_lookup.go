@@ -98,10 +98,13 @@ func (s *Session) unusedError(grant string, own driver.Known) error {
 	case own.Grant != nil:
 		return s.viewGrant(own).UnusedError()
 	case own.Request != nil:
-		return driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation",
-			grant, rules.RequestStatus(own))
+		return unstartedRequestError(grant, own)
 	}
 	return nil
+}
+
+func unstartedRequestError(id string, own driver.Known) error {
+	return driver.Errorf(driver.ErrNotFound, "the request %q is %s, and has no operation", id, rules.RequestStatus(own))
 }
 
 // FindByGrant returns the operations, of any caller, that used a grant with this ID. It requires Audit. If there is
@@ -149,7 +152,7 @@ func (s *Session) directStatus(ctx context.Context, grant string, named *api.Cal
 	if err != nil {
 		return api.Operation{}, err
 	}
-	return viewIfCallerMatches(op, named)
+	return s.viewIfCallerMatches(op, records.own.Now, named)
 }
 
 // externalStatus returns the caller's own operation that used another issuer's grant. It returns notFound instead if
@@ -170,12 +173,15 @@ func (s *Session) externalStatus(
 		notFound = rules.MarkUnused(notFound)
 	}
 	switch {
+	case isOwn && len(visible) == 0 && records.own.Request != nil && records.own.Operation == nil:
+		return api.Operation{}, rules.MarkUnused(unstartedRequestError(grant, records.own))
 	case len(visible) == 0: // [S1]
 		return api.Operation{}, fmt.Errorf("%w; %s", notFound, uses.Scope())
 	case isOwn:
 		return api.Operation{}, fmt.Errorf("%w; another issuer has used the same ID: %s", notFound, uses.Describe())
 	}
-	return viewOperation(s.selectOperation(grant, visible))
+	op, err := s.selectOperation(grant, visible)
+	return s.viewOperationAt(op, records.own.Now, err)
 }
 
 // explainExternalRevocation returns the error for revoking a grant ID that this store didn't issue. That revokes

@@ -69,6 +69,8 @@ func (s *Session) StateOf(ctx context.Context, r approvals.Review) (string, erro
 		return NeverRan, nil
 	case errors.Is(err, driver.ErrNotFound):
 		return r.Status, nil
+	case row.State == Stalled && !rules.ReportsAsStalled(*known.Operation, known.Now, s.gates.store.Identity().Timings):
+		return InProgress, err
 	}
 	return row.State, err
 }

@@ -71,6 +71,9 @@ func splitResult(result string) (string, []byte) {
 func StatusError(o pawl.Operation) error {
 	id, _ := uuid.Parse(o.ID)
 	status, _ := rules.ParseStatus(string(o.Status))
+	if o.Stalled && status.Open() {
+		return rules.StalledError(id)
+	}
 	return rules.StatusError(driver.Operation{ID: id, Status: status})
 }
 

@@ -12,63 +12,70 @@ import (
 // Status returns the operation that r created, with an error unless it has succeeded. Access depends on the caller's
 // identity and not on the grant, so Status still works after the grant expires [S1].
 func (g *Gate) Status(ctx context.Context, r Request) (driver.Operation, error) {
-	op, err := g.readOperation(ctx, r, g.identity.Timings.StoreCallTimeout)
-	if err == nil {
-		err = rules.StatusError(op)
+	op, now, err := g.readOperation(ctx, r, g.identity.Timings.StoreCallTimeout)
+	switch {
+	case err != nil:
+		return op, err
+	case rules.ReportsAsStalled(op, now, g.identity.Timings):
+		return op, rules.StalledError(op.ID)
 	}
-	return op, err
+	return op, rules.StatusError(op)
 }
 
-// readOperation reads the operation that r created. It returns the same ErrNotFound for a missing operation as for one
-// that the caller can't see, and ErrKeyReused if r has a different intent.
-func (g *Gate) readOperation(ctx context.Context, r Request, timeout time.Duration) (driver.Operation, error) {
+// readOperation returns the operation that r created, and the store's time. It returns the same ErrNotFound for a
+// missing operation as for one that the caller can't see, and ErrKeyReused if r has a different intent.
+func (g *Gate) readOperation(
+	ctx context.Context, r Request, timeout time.Duration,
+) (none driver.Operation, now time.Time, _ error) {
 	var decode func(string) (driver.SignedGrant, error)
 	if g.verifier != nil {
 		decode = g.verifier.Read // skips the signature check: here, the token only identifies the operation
 	}
 	target, err := g.resolveTarget(r, decode)
 	if err != nil {
-		return driver.Operation{}, err
+		return none, now, err
 	}
 	found, err := g.findWithin(ctx, target.ID, timeout)
 	if err != nil {
-		return driver.Operation{}, err
+		return none, now, err
 	}
 	request, err := g.findLinkedRequest(ctx, target, found, timeout)
 	switch {
 	case err != nil:
-		return driver.Operation{}, err
+		return none, now, err
 	case request != nil && request.Operation != nil && g.view().Visible(*request.Operation, target.Caller): // [Q20]
-		return *request.Operation, nil
+		return *request.Operation, request.Now, nil
 	case request != nil, g.hidesKeyOfRequest(target, found):
-		return driver.Operation{}, rules.MarkUnused(rules.NotFound())
+		return none, now, rules.MarkUnused(rules.NotFound())
 	case found.Operation == nil || !g.view().Visible(*found.Operation, target.Caller):
-		return driver.Operation{}, rules.NotFound()
+		return none, now, rules.NotFound()
 	}
 	for _, intent := range []driver.Intent{target.Intent, target.Signed.Intent} {
 		if intent.Kind != "" &&
 			!rules.Compare(g.identity.Secret, *found.Operation, target.Use, intent, target.Caller).Intent {
-			return driver.Operation{}, rules.AddTypeHint(found.Operation.Intent, intent, rules.KeyReused(target.Use))
+			return none, now, rules.AddTypeHint(found.Operation.Intent, intent, rules.KeyReused(target.Use))
 		}
 	}
-	return *found.Operation, nil
+	return *found.Operation, found.Now, nil
 }
 
-// Get returns the operation with this ID. It returns ErrNotFound if the operation doesn't exist, belongs to another
-// caller, or is outside the gate's limits.
-func (g *Gate) Get(ctx context.Context, id driver.OperationID, c driver.Caller) (driver.Operation, error) {
+// Get returns the operation with this ID, and the store's time. It returns ErrNotFound if the operation doesn't exist,
+// belongs to another caller, or is outside the gate's limits.
+func (g *Gate) Get(
+	ctx context.Context, id driver.OperationID, c driver.Caller,
+) (none driver.Operation, now time.Time, _ error) {
 	c, err := rules.NormalizeCaller(c)
 	if err != nil {
-		return driver.Operation{}, err
+		return none, now, err
 	}
 	found, err := g.find(ctx, id)
 	if err != nil {
-		return driver.Operation{}, err
+		return none, now, err
 	}
 	if found.Operation == nil || !g.view().Visible(*found.Operation, c) {
-		return driver.Operation{}, rules.NotFound()
+		return none, now, rules.NotFound()
 	}
-	return *found.Operation, nil
+	return *found.Operation, found.Now, nil
 }
 
 // Wait is like Status, but blocks until the outcome is final, ctx is done, or the gate closes.
@@ -79,6 +86,9 @@ func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
 	}
 	waiter := g.NewWaiter(op.ID)
 	defer waiter.Close()
+	if deadline, ok := ctx.Deadline(); ok { // a stall changes no record, so it wakes no waiter
+		waiter.RefreshBefore(time.Until(deadline))
+	}
 	for driver.ClassOf(err) == driver.ErrPending && waiter.Sleep(ctx, nil, driver.Progress{Status: op.Status}) {
 		latest, latestErr := g.readStatusWithRetry(ctx, r)
 		if driver.ClassOf(latestErr) == driver.ErrNotFound { // a key's linked request has failed, so the key can run

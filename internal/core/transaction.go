@@ -64,7 +64,7 @@ func ExecuteTx[T any](
 func executeTx[T any](
 	ctx context.Context, x *execution, store driver.TxStore[T], write Write[T],
 ) (op driver.Operation, err error) {
-	g, t := x.gate, x.target
+	g := x.gate
 	if !g.trackWork() {
 		return op, closedError(driver.ErrNotConfirmed)
 	}
@@ -76,7 +76,7 @@ func executeTx[T any](
 		op, err = performTxInSteps(ctx, x, store, write)
 	}
 	if errors.Is(err, errNotAdmitted) {
-		op, err = g.explainNotAdmitted(ctx, t)
+		op, err = x.explainNotAdmitted(ctx)
 		if err == nil {
 			err = rules.StatusError(op)
 		}

@@ -24,7 +24,7 @@ type Query struct {
 	// Unfulfilled selects the approved requests whose actions failed or never ran, unless they were requested again
 	// under the ID that Pawl suggests. The scan ends at requests that were submitted too early to expire after Since.
 	Unfulfilled bool
-	// Unreconciled adds to Unfulfilled the requests whose actions await manual reconciliation.
+	// Unreconciled adds to Unfulfilled the requests whose actions await manual reconciliation, or are stalled.
 	Unreconciled bool
 	// Scans is how many scans of 2,000 requests may run while the page is empty. With Unfulfilled or
 	// Approver, they continue until it is full. The default is one.
@@ -64,7 +64,7 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 	if q.NeverRan && !rules.NeverRan(known) || q.Requester != "" && !d.matchesName(q.Requester, req, req.For) {
 		return false
 	}
-	if q.Unreconciled && awaitsReconciliation(known) {
+	if q.Unreconciled && (awaitsReconciliation(known) || d.isStalled(known)) {
 		return true
 	}
 	if q.Unfulfilled && !rules.NeverRan(known) {
@@ -87,6 +87,12 @@ func (d *Desk) matchesHistory(q Query, known driver.Known) bool {
 func awaitsReconciliation(known driver.Known) bool {
 	status := rules.RequestStatus(known)
 	return status == driver.NeedsReconciliation.String() || status == driver.Conflict.String()
+}
+
+func (d *Desk) isStalled(known driver.Known) bool {
+	op := known.Operation
+	return op != nil && rules.SameAction(d.identity, known, known.Request) &&
+		rules.ReportsAsStalled(*op, known.Now, d.identity.Timings)
 }
 
 func hasFailed(known driver.Known) bool { return rules.RequestStatus(known) == driver.Failed.String() }

@@ -107,8 +107,14 @@ func (c *changeBuilder) reasonWithProviderID(out Outcome) string {
 	if IsProviderID(id) {
 		text, _ = splitReason(text) // a package's reason already ends with an ID
 	}
-	text = escapeSeparator(text, providerIDSeparator)
-	return WithProviderID(withFailedIDs(text, failedIDs(c.next.Reason)), id)
+	failed := failedIDs(c.next.Reason)
+	if text == "" && (IsProviderID(id) || len(failed) > 0) { // the reason would begin with a separator
+		text = "the outcome isn't known"
+		if out.Type == OutcomeFailed {
+			text = "the provider reported a failure"
+		}
+	}
+	return WithProviderID(withFailedIDs(escapeSeparator(text, providerIDSeparator), failed), id)
 }
 
 // setFinalStatus records a success or failure. It increments the fencing token, so that the current owner becomes a

@@ -3,6 +3,7 @@ package rules_test
 import (
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/pawl-go/pawl/driver"
@@ -90,5 +91,18 @@ func TestRecordFromBeforeTheFirstCallCannotFailTheOperation(t *testing.T) { // [
 	observe(rules.Outcome{Type: rules.OutcomeFailed, Record: rules.Record{ID: "re_older"}})
 	if op.Status != driver.Unknown || rules.ProviderID(op.Reason) != "re_real" {
 		t.Errorf("the operation is %v (%s), although its own call is pending", op.Status, op.Reason)
+	}
+}
+
+func TestReasonNeverBeginsWithTheProvidersID(t *testing.T) {
+	op := driver.Operation{Status: driver.Unknown, Standing: 1, Reason: rules.WithProviderID("pending", "re_1")}
+	for outcome, want := range map[rules.OutcomeType]string{
+		rules.OutcomeFailed:  "the provider reported a failure; the provider's ID is re_1",
+		rules.OutcomeUnknown: "the outcome isn't known; the provider's ID is re_1",
+	} {
+		change, err := rules.Report(op, rules.OwnerOf(op), rules.Outcome{Type: outcome}, 0, time.Time{})
+		if err != nil || change.Next.Reason != want {
+			t.Errorf("got the reason %q and %v, want %q", change.Next.Reason, err, want)
+		}
 	}
 }

@@ -1,0 +1,90 @@
+package core
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// This file responds to a request that creates no operation: with the existing operation, or with a rejection.
+
+// readTarget reads the records under the request's operation ID, and remembers the store's time for foundStalled.
+func (x *execution) readTarget(ctx context.Context) (driver.Known, error) {
+	found, err := x.gate.find(ctx, x.target.ID)
+	if err == nil {
+		x.readAt.Store(new(found.Now))
+	}
+	return found, err
+}
+
+// foundStalled reports whether op was stalled when this request read it.
+func (x *execution) foundStalled(op *driver.Operation) bool {
+	readAt := x.readAt.Load()
+	return readAt != nil && rules.ReportsAsStalled(*op, *readAt, x.gate.identity.Timings)
+}
+
+// replayOrReject handles a request that has no handler or failed a precheck. It returns the caller's existing operation
+// if there is one, so that a retry still gets its recorded outcome. Otherwise, it returns rejection.
+func (x *execution) replayOrReject(ctx context.Context, rejection error) (driver.Operation, error) {
+	found, err := x.readTarget(ctx)
+	switch {
+	case err != nil:
+		return driver.Operation{}, wrapReadError(err)
+	case found.Operation == nil || !x.gate.view().Visible(*found.Operation, x.target.Caller):
+		op, isLinked, err := x.gate.explainLinkedRequest(ctx, x.target, found)
+		if err != nil || isLinked {
+			return op, cmp.Or(err, rules.StatusError(op))
+		}
+		x.requestIsOpen = x.gate.view().CanStartUnattended(x.target, found)
+		// A hidden operation must be indistinguishable from a missing one [S1].
+		return driver.Operation{}, rejection
+	}
+	return x.gate.replayOperation(ctx, x.target, found)
+}
+
+// replayOperation returns the response to a request whose operation already exists: that operation and the error for
+// its status, or a rejection if the request doesn't match it [A8].
+func (g *Gate) replayOperation(ctx context.Context, t rules.Target, found driver.Known) (driver.Operation, error) {
+	op, isLinked, err := g.explainLinkedRequest(ctx, t, found)
+	if err == nil && !isLinked {
+		op, err = g.view().Explain(t, found)
+	}
+	if err == nil {
+		err = rules.StatusError(op)
+	}
+	return op, err
+}
+
+// explainNotAdmitted reads the store to determine why an insert created no row. It returns the existing operation if
+// the request is a valid retry, and otherwise an error.
+func (x *execution) explainNotAdmitted(ctx context.Context) (driver.Operation, error) {
+	g, t := x.gate, x.target
+	found, err := x.readTarget(ctx)
+	if err != nil {
+		return driver.Operation{}, wrapReadError(err)
+	}
+	op, isLinked, err := g.explainLinkedRequest(ctx, t, found)
+	if err != nil || isLinked {
+		return op, err
+	}
+	op, err = g.view().Explain(t, found)
+	if driver.ClassOf(err) == driver.ErrNotConfirmed && !rules.FromRequest(t.Terms, found) {
+		// The grant or key is valid, so an approval rule for the kind may have blocked the insert.
+		if rejection := g.rejectIfApprovalRequired(ctx, t.Intent.Kind); rules.IsRejection(rejection) {
+			return op, rejection
+		}
+	}
+	return op, err
+}
+
+// wrapReadError converts a failed read of a request's operation to ErrNotConfirmed: an earlier request may have started
+// the operation, so the caller must retry. ErrMisconfigured stays unchanged, because retries would fail until an
+// operator fixes the problem.
+func wrapReadError(cause error) error {
+	if driver.ClassOf(cause) == driver.ErrMisconfigured {
+		return cause
+	}
+	return rules.NotConfirmed(cause)
+}
