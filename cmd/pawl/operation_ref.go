@@ -132,9 +132,14 @@ func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Op
 	}
 	keyed, keyErr := b.Status(ctx, api.Request{Under: api.Under{"key": ref.ID}, From: ref.from()})
 	switch {
-	case keyErr == nil && isGrant && ref.ranAsKeyInstead(ctx, b, keyed):
-		return keyed, nil
 	case keyErr == nil && isGrant:
+		review, err := findReview(ctx, b, ref.ID, ref.from().Caller)
+		if err != nil && !rules.IsVerdict(err) { // the grant's status alone could wrongly say that nothing happened
+			return api.Operation{}, err
+		}
+		if review != nil && ranAsKeyInstead(*review, keyed) {
+			return keyed, nil
+		}
 		ref.warnOfKey(keyed.ID, string(keyed.Status))
 	case keyErr == nil:
 		return keyed, nil
@@ -144,11 +149,10 @@ func (ref callerOperationRef) findStatus(ctx context.Context, b backend) (api.Op
 	return o, grantErr
 }
 
-// ranAsKeyInstead reports whether the ID is an approval request whose action has started under the key instead. The
-// request's own status would then say that nothing happened [Q16].
-func (ref callerOperationRef) ranAsKeyInstead(ctx context.Context, b backend, keyed api.Operation) bool {
-	review, err := findReview(ctx, b, ref.ID, ref.from().Caller)
-	if err != nil || review == nil || keyed.Status == pawl.StatusFailed {
+// ranAsKeyInstead reports whether a request's action has started under the key instead. The request's own status would
+// then say that nothing happened [Q16].
+func ranAsKeyInstead(review approvals.Review, keyed api.Operation) bool {
+	if keyed.Status == pawl.StatusFailed {
 		return false
 	}
 	saysNothingRan := slices.Contains([]string{

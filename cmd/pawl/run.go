@@ -103,6 +103,10 @@ func (c *runCommand) Run(ctx context.Context) error {
 			return err
 		}
 		response, err := worker.Admit(ctx, b, request)
+		if rules.IsProvisional(err) && driver.ReasonOf(err) == rules.ReasonSessionChanged {
+			response.Operation, err = b.Status(ctx, request) // a new session may only read the operation [M5, Q19]
+			err = rules.KeepUncertain(err)                   // [C2]
+		}
 		if response.Operation.ID != "" && response.Task.Token == "" { // the operation exists, but isn't ours
 			if c.Ask && response.Operation.Status == pawl.StatusSucceeded {
 				defer display.Eprintf("pawl: to run it again as a separate action, pass a new ID with --grant\n")
@@ -226,7 +230,7 @@ func (c *runCommand) reportEarlierRun(ctx context.Context, b backend, op pawl.Op
 			return driver.Errorf(driver.ErrPending, "an earlier run of operation %s couldn't start its command; "+
 				"retry the same command in a few seconds", op.ID)
 		}
-		if time.Now().After(c.leaseEnd(ctx, b, op)) {
+		if op.Stalled || time.Now().After(c.leaseEnd(ctx, b, op)) {
 			return c.unknownOutcomeError(op.ID, "an earlier run started at "+started+", reported nothing in time, and")
 		}
 		return driver.Errorf(driver.ErrPending,

@@ -142,6 +142,18 @@ func TestServerDiesDuringTheCall(t *testing.T) {
 	})
 }
 
+func TestListenLogsThatItsServerHasCrashed(t *testing.T) {
+	eachMode(t, proxyModes[:1], func(w *fixture) {
+		w.useCommand(func(r io.Reader, _ net.Conn) { bufio.NewScanner(r).Scan() }) // it exits after one message
+		p := w.proxy("--listen", "127.0.0.1:0")
+		body := strings.NewReader(request("initialize", `{"protocolVersion":"2025-11-25"}`))
+		r := must.Value(http.NewRequestWithContext(w.Context(), http.MethodPost, p.readLine(), body))
+		r.Header.Set("Content-Type", "application/json")
+		w.must(must.Value(http.DefaultClient.Do(r)).Body.Close())
+		w.await(&p.log, "the MCP server has ended unexpectedly")
+	})
+}
+
 func TestURLTargetResumesStreamsAndReportsFailures(t *testing.T) {
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.env = append(w.env, "BILLING_KEY=k1")

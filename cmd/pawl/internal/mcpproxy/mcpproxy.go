@@ -33,6 +33,9 @@ type Target struct {
 	Command []string
 	URL     string
 	Header  http.Header // sent with each request to URL
+
+	// logsExit is set for the sessions of a pool, whose command can exit without ending the proxy with an error.
+	logsExit bool
 }
 
 // connect starts a session. unsolicited receives the server's messages that belong to no request, and reports whether
@@ -55,7 +58,7 @@ func (t Target) connect(
 		lastHandshake: time.Now(),
 	}
 	if t.URL == "" {
-		return s, l.startProcess(t.Command)
+		return s, l.startProcess(t)
 	}
 	return s, l.useEndpoint(t.URL, t.Header)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type process struct {
 	output io.ReadCloser
 	stderr io.ReadCloser
 
+	logsExit   bool // see Target.logsExit
 	closing    context.Context
 	beginClose context.CancelFunc
 	goroutines sync.WaitGroup
@@ -40,9 +42,9 @@ func environment() []string {
 	})
 }
 
-func (conn *serverConn) startProcess(command []string) error {
-	p := &process{conn: conn}
-	if err := p.start(command); err != nil {
+func (conn *serverConn) startProcess(t Target) error {
+	p := &process{conn: conn, logsExit: t.logsExit}
+	if err := p.start(t.Command); err != nil {
 		const advice = "check the command after --, or give its full path"
 		return driver.Errorf(driver.ErrMisconfigured, "cannot start the MCP server: %v; %s", err, advice)
 	}
@@ -84,6 +86,10 @@ func (p *process) supervise() {
 	stderrDone := runInBackground(p.copyStderr)
 	select {
 	case <-exited:
+		if p.logsExit && p.closing.Err() == nil {
+			slog.Warn("pawl: the MCP server has ended unexpectedly; the next session starts it again",
+				"status", exitStatus)
+		}
 	case <-p.closing.Done():
 	}
 	_ = p.input.Close()

@@ -77,12 +77,14 @@ func (pool *sessionPool) acquireSession(id string, create bool) (s *pooledSessio
 
 func (pool *sessionPool) createSession(id string) (_ *pooledSession, err error) {
 	s := &pooledSession{id: id}
+	target := pool.target
+	target.logsExit = true
 	if text, own := strings.CutPrefix(id, ownSessionPrefix); own {
 		var roots jsontext.Value
 		if text != "" {
 			roots = []byte(text)
 		}
-		if s.session, err = pool.target.connect(pool.holder, nil, roots); err != nil {
+		if s.session, err = target.connect(pool.holder, nil, roots); err != nil {
 			return nil, err
 		}
 		pool.goroutines.Go(s.initializeWithoutClient)
@@ -92,7 +94,7 @@ func (pool *sessionPool) createSession(id string) (_ *pooledSession, err error) 
 	if id == sharedSession { // a client's response couldn't identify this session, so the proxy responds itself
 		unsolicited = nil
 	}
-	if s.session, err = pool.target.connect(pool.holder, unsolicited, nil); err != nil {
+	if s.session, err = target.connect(pool.holder, unsolicited, nil); err != nil {
 		return nil, err
 	}
 	s.fallback = pinServerPerCall(func(ctx context.Context) (toolcall.Server, error) {
