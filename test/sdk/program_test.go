@@ -51,6 +51,7 @@ type message struct {
 	OperationID string `json:"operation_id"`
 	Reason      string `json:"reason"`
 	DecidedBy   string `json:"decided_by"`
+	Stalled     bool   `json:"stalled"`
 	Error       string `json:"error"` // the name of its class
 
 	Call      int     `json:"call"`

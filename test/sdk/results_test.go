@@ -2,7 +2,9 @@ package sdk
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/api"
@@ -53,10 +55,43 @@ func results() []scenario {
 		}},
 	}
 	rows = append(rows, refundStatuses()...)
+	rows = append(rows, waitsForOutcome("status waits for the operation", ""),
+		waitsForOutcome("status polls the request of an operation that it can't read", "/v1/operations/"))
 	for i := range rows {
 		rows[i].except = []string{golang}
 	}
 	return rows
+}
+
+// waitsForOutcome returns a scenario in which status waits for a running action. Paths under hidden, if set, get 404.
+func waitsForOutcome(name, hidden string) scenario {
+	return scenario{name: name, play: func(w *fixture) {
+		awaitCall, release := w.provider.refundSlowly()
+		a := w.openApproved(setup{startWorker: true})
+		awaitCall()
+		var requestReads, operationReads atomic.Int32
+		w.proxy.set(func(x *exchange) *response {
+			switch path := x.request.URL.Path; {
+			case hidden != "" && strings.HasPrefix(path, hidden):
+				return problem(http.StatusNotFound, `{"type":"/problems/not-found","title":"not found","status":404}`)
+			case strings.HasPrefix(path, "/v1/approvals/"):
+				requestReads.Add(1)
+			case strings.HasPrefix(path, "/v1/operations/") && x.request.URL.Query().Has("wait"):
+				operationReads.Add(1)
+			}
+			w.notifyWaiters()
+			return x.forward()
+		})
+		waiting := a.begin(command{Do: "status", Wait: 100})
+		w.waitUntil("status polls", func() bool { return operationReads.Load() > 0 || requestReads.Load() > 3 })
+		release()
+		if m := w.want(waiting.result(), "done"); m.DecidedBy != "bob" {
+			w.failf("the result is decided by %q", m.DecidedBy)
+		}
+		if hidden == "" && operationReads.Load() == 0 {
+			w.failf("status read the request %d times, and never waited for the operation", requestReads.Load())
+		}
+	}}
 }
 
 // refundStatuses returns the scenarios about refunds that are pending, have failed, or were returned.

@@ -203,8 +203,7 @@ class Request:
 
     def _respond_with_review(self, review: JSON) -> None:
         """Responds with a request's state once it is settled or the caller's wait ends."""
-        result = _result.from_review(review, self._server.address.link(review))
-        result = self._await_outcome(result, "approvals")
+        result = self._await_request(review)
         says_nothing_ran = result.status == "refused" or result.reason == "approval_pending"
         if not says_nothing_ran or not self._respond_if_ran_as_key(review.get("details")):
             self._deliver(Completion(result))
@@ -255,6 +254,9 @@ class Request:
     def _from_operation(self, operation: JSON) -> Result:
         result = _result.from_operation(operation)
         return replace(result, decided_by=self._approval.decided_by) if self._approval else result
+
+    def _from_review(self, review: JSON) -> Result:
+        return _result.from_review(review, self._server.address.link(review))
 
     def _review_path(self) -> str:
         # Escape slashes and dots, so that an ID such as ".." can't select another path.
@@ -355,9 +357,7 @@ class Request:
             return self._deliver(Completion(result))
         self._responded = True
         # Poll in another thread, because this thread may still have an outcome to report.
-        self._session.spawn(
-            self.job(lambda: self._caller.respond(Completion(self._await_outcome(result, "operations"))))
-        )
+        self._session.spawn(self.job(lambda: self._caller.respond(Completion(self._await_operation(result)))))
 
     def _deliver(self, completion: Completion) -> None:
         """Responds to the caller. Only a settled result or an error can preempt a poll that _respond has started."""
@@ -374,18 +374,43 @@ class Request:
         """Returns the approval request once it is no longer pending, or None if the caller's wait ends first."""
         return self._poll(f"/v1/approvals/{operation_id}", is_review, lambda review: review["status"] != "waiting")
 
-    def _await_outcome(self, result: Result, collection: str) -> Result:
-        def is_settled(body: JSON) -> bool:
-            nonlocal result
-            if collection == "approvals":
-                result = _result.from_review(body, self._server.address.link(body))
-            else:
-                result = self._from_operation(body)
-            return _result.is_settled(result)
+    def _await_request(self, review: JSON) -> Result:
+        """Returns a request's state once it is settled or the caller's wait ends."""
+        result = self._await_review(self._from_review(review), _result.has_started_or_ended)
+        try:
+            # The server holds a poll of a request only until the decision, but one of an operation until its outcome.
+            return self._await_operation(result)
+        except Problem as problem:
+            if problem.type not in ("not-found", "refused"):
+                raise
+            return self._await_review(result, _result.is_settled)  # an auditor can't read another user's operation
 
-        if not _result.is_settled(result):
-            shape = is_review if collection == "approvals" else is_operation
-            self._poll(f"/v1/{collection}/{result.operation_id}", shape, is_settled)
+    def _await_review(self, result: Result, is_done: Callable[[Result], bool]) -> Result:
+        return self._await_result("approvals", is_review, result, self._from_review, is_done)
+
+    def _await_operation(self, result: Result) -> Result:
+        def convert(operation: JSON) -> Result:
+            return replace(_result.from_operation(operation), decided_by=result.decided_by)
+
+        return self._await_result("operations", is_operation, result, convert, _result.is_settled)
+
+    def _await_result(
+        self,
+        collection: str,
+        shape: Shape,
+        result: Result,
+        convert: Callable[[JSON], Result],
+        is_done: Callable[[Result], bool],
+    ) -> Result:
+        """Polls until the result satisfies is_done, or the caller's wait ends. Returns the latest result."""
+
+        def update(body: JSON) -> bool:
+            nonlocal result
+            result = convert(body)
+            return is_done(result)
+
+        if not is_done(result):
+            self._poll(f"/v1/{collection}/{result.operation_id}", shape, update)
         return result
 
     def _poll(self, path: str, shape: Shape, is_done: Callable[[JSON], bool]) -> JSON | None:

@@ -10,6 +10,7 @@ import { Owner } from "./owner.js";
 import {
   fromOperation,
   fromReview,
+  hasStartedOrEnded,
   isSettled,
   type Operation,
   type Result,
@@ -231,8 +232,7 @@ export class Request {
 
   /** Responds with a request's state once it is settled or the caller's wait ends. */
   async #respondWithReview(review: Review): Promise<void> {
-    const read = (body: Review) => fromReview(body, this.#session.server.url);
-    const result = await this.#awaitOutcome(`/v1/approvals/${review.operation_id}`, isReview, read(review), read);
+    const result = await this.#awaitRequest(review);
     const saysNothingRan = result.status === "refused" || result.reason === "approval_pending";
     if (!saysNothingRan || !(await this.#respondIfRanAsKey(review.details))) this.#resolve(result);
   }
@@ -404,24 +404,49 @@ export class Request {
 
   /** Responds with the operation's state once it is settled or the caller's wait ends. It doesn't block. */
   #respond(operation: Operation): void {
-    const read = (body: Operation) => withDecider(fromOperation(body), this.#approval?.decidedBy);
-    const result = read(operation);
+    const result = withDecider(fromOperation(operation), this.#approval?.decidedBy);
     if (isSettled(result)) {
       this.#resolve(result);
     } else if (!this.#awaitsOutcome) {
       this.#awaitsOutcome = true;
-      const outcome = this.#awaitOutcome(`/v1/operations/${operation.id}`, isOperation, result, read);
-      this.#runInBackground(outcome.then(this.#resolve));
+      this.#runInBackground(this.#awaitOperation(result).then(this.#resolve));
     }
   }
 
-  async #awaitOutcome<Body>(path: string, shape: Shape, result: Result, read: (body: Body) => Result): Promise<Result> {
+  /** Returns a request's state once it is settled or the caller's wait ends. */
+  async #awaitRequest(review: Review): Promise<Result> {
+    const path = `/v1/approvals/${review.operation_id}`;
+    const convert = (body: Review) => fromReview(body, this.#session.server.url);
+    const result = await this.#awaitResult(path, isReview, convert(review), convert, hasStartedOrEnded);
+    try {
+      // The server holds a poll of a request only until the decision, but one of an operation until its outcome.
+      return await this.#awaitOperation(result);
+    } catch (error) {
+      const problem = asProblem(error);
+      if (!problem.is("not-found") && !problem.is("refused")) throw problem;
+      return this.#awaitResult(path, isReview, result, convert, isSettled); // an auditor can't read that operation
+    }
+  }
+
+  #awaitOperation(result: Result): Promise<Result> {
+    const convert = (body: Operation) => withDecider(fromOperation(body), result.decidedBy);
+    return this.#awaitResult(`/v1/operations/${result.operationId}`, isOperation, result, convert, isSettled);
+  }
+
+  /** Polls until the result satisfies isDone, or the caller's wait ends. Returns the latest result. */
+  async #awaitResult<Body>(
+    path: string,
+    shape: Shape,
+    result: Result,
+    convert: (body: Body) => Result,
+    isDone: (result: Result) => boolean,
+  ): Promise<Result> {
     let latest = result;
-    const isDone = (body: Body) => {
-      latest = read(body);
-      return isSettled(latest);
+    const update = (body: Body) => {
+      latest = convert(body);
+      return isDone(latest);
     };
-    if (!isSettled(latest)) await this.#poll(path, shape, isDone);
+    if (!isDone(latest)) await this.#poll(path, shape, update);
     return latest;
   }
 

@@ -22,6 +22,8 @@ export type Result<V = unknown> = {
   decidedBy?: string;
   /** Whether the provider's reports disagree. The action may have been reversed since, or may have happened twice. */
   duplicateSuspected?: boolean;
+  /** Whether the action is unfinished, and no process is working on it. It needs a worker or an operator. */
+  stalled?: boolean;
 } & ({ status: "done"; value: V } | { status: "waiting" | "refused" | "unknown"; value?: undefined });
 
 export type Reason =
@@ -45,6 +47,9 @@ export const providerIdSeparator = "; the provider's ID is ";
 const disagreement =
   "Warning: the provider's reports disagree. The action may have been reversed, as with a returned refund, " +
   "or may have happened twice. Check it at the provider. Recorded outcome: ";
+const stalledAdvice =
+  "No process is working on the action. " +
+  "Start a worker for its kind, or have an operator check what happened and resolve it.";
 
 export type Outcome = { status: string; result?: string; reason?: string };
 export type Operation = Outcome & {
@@ -53,6 +58,7 @@ export type Operation = Outcome & {
   details?: unknown;
   result_base64?: string;
   duplicate_suspected?: boolean;
+  stalled?: boolean;
 };
 /** The API's representation of an approval request. */
 export type Review = Operation & {
@@ -68,15 +74,27 @@ export function isSettled(result: Result): boolean {
   return result.status === "done" || result.status === "refused";
 }
 
+export function hasStartedOrEnded(result: Result): boolean {
+  return result.reason !== "approval_pending" && result.reason !== "approved";
+}
+
 /** Reports whether the operation's last owner reported "not_sent", so that it is waiting for a new owner. */
 export function wasReleased(operation: Operation): boolean {
   return operation.status === "admitted" && Boolean(operation.reason);
 }
 
 export function fromOperation(operation: Operation): Result {
-  const result = fromStatus(operation);
+  const result = operation.stalled ? fromStalled(operation) : fromStatus(operation);
   if (!operation.duplicate_suspected) return result;
   return { ...result, duplicateSuspected: true, text: disagreement + result.text };
+}
+
+function fromStalled(operation: Operation): Result {
+  if (wasReleased(operation)) {
+    const result = waiting("not_sent", operation.reason ?? "", operation.id);
+    return { ...result, text: `${result.text} ${stalledAdvice}`, stalled: true };
+  }
+  return { ...unknown("recovering", `The outcome isn't known. ${stalledAdvice}`, operation.id), stalled: true };
 }
 
 function fromStatus(operation: Operation): Result {
