@@ -70,6 +70,12 @@ func (f *endingFixture) checkCommand(e ending, binary string) {
 		f.Errorf("pawl status exits with %d, want %d: %s", code, e.exitCode, out)
 	}
 	f.checkText(e, "pawl status", string(out), e.text)
+
+	list := exec.CommandContext(f.Context(), binary, "approvals")
+	list.Env = []string{"PAWL_SERVER=" + f.serve(), "PAWL_TOKEN=" + aliceToken}
+	if out := must.Value(list.CombinedOutput()); strings.Contains(string(out), stalledText) != (e.text == stalledText) {
+		f.Errorf("pawl approvals is wrong about a stall: %s", out)
+	}
 }
 
 // checkNotifications waits for the notification of an ending. No sender runs while the test moves the store's clock,

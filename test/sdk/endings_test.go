@@ -114,7 +114,7 @@ func endings() []ending {
 				f.advance(11 * time.Minute)
 			},
 			result: "admitted", packages: "unknown recovering", exitCode: 9, text: stalledText,
-			page: "No process is working on this", inbox: "1 approved action is stalled",
+			page: "No process is working on this. Start a worker", inbox: "1 approved action is stalled",
 			chat: "is stalled", webhook: "operation.waiting admitted",
 		},
 	}
@@ -186,6 +186,9 @@ func (f *endingFixture) checkGo(e ending) {
 		check(name+": Result", e.result, op, err)
 		if op.ID == "" { // Run would end an expired request
 			continue
+		}
+		if history, _, _ := admin.History(f.Context(), f.store, op.ID); history.Stalled != op.Stalled {
+			f.Errorf("the history has Stalled %t", history.Stalled)
 		}
 		op, err = r.Run(f.Context(), request)
 		check(name+": Run", e.result, op, err)
