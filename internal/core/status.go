@@ -86,8 +86,8 @@ func (g *Gate) Wait(ctx context.Context, r Request) (driver.Operation, error) {
 	}
 	waiter := g.NewWaiter(op.ID)
 	defer waiter.Close()
-	if deadline, ok := ctx.Deadline(); ok { // a stall changes no record, so it wakes no waiter
-		waiter.RefreshBefore(time.Until(deadline))
+	if timeout, ok := wait.TimeLeft(ctx); ok { // a stall changes no record, so it wakes no waiter
+		waiter.RefreshBefore(timeout)
 	}
 	for driver.ClassOf(err) == driver.ErrPending && waiter.Sleep(ctx, nil, driver.Progress{Status: op.Status}) {
 		latest, latestErr := g.readStatusWithRetry(ctx, r)

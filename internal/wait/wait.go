@@ -14,6 +14,12 @@ import (
 // Sleep waits for d and returns true. If ctx ends first, it returns false.
 func Sleep(ctx context.Context, d time.Duration) bool { return SleepUnless(ctx, nil, d) }
 
+// TimeLeft returns the time until ctx's deadline, and false if it has none.
+func TimeLeft(ctx context.Context) (time.Duration, bool) {
+	deadline, ok := ctx.Deadline()
+	return time.Until(deadline), ok
+}
+
 // SleepUnless is like [Sleep], but also returns false if stop is closed or delivers a value first. stop may be nil.
 func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) bool {
 	select {
