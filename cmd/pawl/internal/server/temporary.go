@@ -1,0 +1,62 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/service"
+)
+
+// Temporary describes a running temporary server to the test that started it.
+type Temporary struct {
+	URL       string   `json:"url"`
+	Token     string   `json:"token"`      // for the application
+	TestToken string   `json:"test_token"` // also reads every record, and resolves operations
+	Approver  string   `json:"approver"`   // a name that the rules accept as an approver's
+	Roles     []string `json:"roles"`      // all that the rules name
+}
+
+// RunTemporary runs a server on an empty store in memory until ctx is done. rules comes from [config.LoadRules], or is
+// zero. Once the server is listening, RunTemporary calls ready.
+func RunTemporary(ctx context.Context, rules config.Config, ready func(Temporary) error) error {
+	server := Temporary{Token: rand.Text(), TestToken: rand.Text(), Approver: "approver", Roles: []string{}}
+	if rules.PeopleDomain != "" {
+		server.Approver += "@" + rules.PeopleDomain
+	}
+	for _, rule := range rules.Approvals {
+		if rule.Role != "" && !slices.Contains(server.Roles, rule.Role) {
+			server.Roles = append(server.Roles, rule.Role)
+		}
+	}
+	credential := func(principal, token string, rights ...service.Right) config.Credential {
+		c := devCredential(principal, token, append(rights, service.OnBehalf, service.Approve)...)
+		c.SignsPeopleIn = true
+		c.RequestsPerSecond = 1_000_000
+		return c
+	}
+	c := rules
+	c.Listen = "127.0.0.1:0"
+	c.LogLevel = "info"
+	c.Credentials = map[string]config.Credential{
+		"application": credential("application", server.Token, service.Execute, service.Evidence),
+		"test":        credential("test", server.TestToken, service.Audit, service.Operate),
+	}
+	store, err := memstore.New(nil)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	p := process{startConfig: c}
+	if err := p.applyConfig(ctx, c); err != nil {
+		return err
+	}
+	return p.assemble(ctx, store, func() error {
+		return p.serve(ctx, "listen", func(url string) error {
+			server.URL = url
+			return ready(server)
+		})
+	})
+}
