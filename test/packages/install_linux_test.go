@@ -152,6 +152,40 @@ func (m machine) testTarballs(t *testing.T) {
 	}
 }
 
+// testKits runs the test kits from the built packages. They must find the command there, because it isn't in PATH.
+func (m machine) testKits(t *testing.T) {
+	python := m.newTerminal(t, "*.whl")
+	python.write("kit.py", `from pawl_client import Pawl
+from pawl_client.testing import TemporaryServer
+pawl = Pawl()
+refund = pawl.action("refund.create")(lambda call: "re_1")
+with TemporaryServer(pawl, approvals=[{"kind": "refund.create"}]) as server:
+    refund.ask("17", {}, user="alice")
+    assert server.approve("17").value == "re_1"
+`)
+	python.run("python3 -m venv venv && venv/bin/pip install ./*.whl && ! command -v pawl && venv/bin/python kit.py")
+
+	node := m.newTerminal(t, "*.tgz")
+	const source = `import { Pawl } from "pawl-client";
+import { TemporaryServer } from "pawl-client/testing";
+const pawl = new Pawl();
+const refund = pawl.action("refund.create", { perform: () => "re_1" });
+TemporaryServer.start(pawl, { approvals: [{ kind: "refund.create" }] }).then(async (server) => {
+  await refund.ask("17", {}, { user: "alice" });
+  console.log((await server.approve("17")).value);
+  await server.close();
+});
+`
+	node.write("esm.mts", source)
+	node.write("common.cts", source)
+	node.write("package.json", "{}")
+	node.run("npm install --no-audit --offline ./*.tgz")
+	node.run(filepath.Join(m.sdk, "npm/node_modules/.bin/tsc") + " --strict --module nodenext esm.mts common.cts")
+	if got := node.run("! command -v pawl && node esm.mjs && node common.cjs"); strings.Count(got, "re_1") != 2 {
+		t.Errorf("the programs print %q", got)
+	}
+}
+
 func checkNotices(u *terminal, dir string) {
 	u.Helper()
 	if !strings.Contains(u.run("cat "+dir+"/THIRD_PARTY_NOTICES.txt"), "modernc.org/sqlite") {

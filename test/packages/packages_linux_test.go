@@ -32,6 +32,7 @@ func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
 	running.Go(func() {
 		t.Run("wheels", m.testWheels)
 		t.Run("tarballs", m.testTarballs)
+		t.Run("test kits", m.testKits)
 		t.Run("without npm", m.testWithoutNPM)
 		t.Run("install.md", m.testInstallPage)
 		t.Run("other-languages.md", m.testOtherLanguagesPage)

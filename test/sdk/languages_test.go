@@ -172,13 +172,12 @@ declare const billing: {
 	}
 }
 
-// testJobQueue runs the reference page's Celery task against the server that the page's fixture starts.
+// testJobQueue runs the reference page's Celery task against a temporary server.
 func (r *harness) testJobQueue(t *testing.T) {
 	page, dir := read(t, "../../docs/reference/clients.md"), t.TempDir()
 	blocks := regexp.MustCompile("(?s)```python\n(.*?)```").FindAllStringSubmatch(page, -1)
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(blocks[1][1]), 0o600))
-	must.Succeed(t, os.WriteFile(filepath.Join(dir, "fixture.py"), []byte(blocks[2][1]), 0o600))
-	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(blocks[3][1]), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(blocks[2][1]), 0o600))
 	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
 	r.run(t, r.clientProjectDir, []string{"PATH=" + dir, "PYTHONPATH=" + dir}, r.pinnedPython, "queue_test.py")
 }

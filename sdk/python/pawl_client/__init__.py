@@ -20,6 +20,7 @@ from ._client import Action, Pawl, Worker
 from ._errors import Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable
 from ._handler import Call, Done, Found, NotSent, Pending, Refused
 from ._result import Result
+from ._review import Page, Review
 
 __all__ = [
     "Action",
@@ -30,12 +31,14 @@ __all__ = [
     "Misconfigured",
     "NotAllowed",
     "NotSent",
+    "Page",
     "Pawl",
     "PawlError",
     "Pending",
     "Refused",
     "Result",
     "Reused",
+    "Review",
     "Unavailable",
     "Worker",
 ]

@@ -35,7 +35,7 @@ class Token:
 def identify_grant(token: str | None, grant: str | None) -> str | Token:
     """Returns what identifies the request of an execute with these arguments."""
     if token is None and grant is not None:
-        _check_name("grant=", grant)
+        check_name("grant=", grant)
         return grant
     if grant is None and isinstance(token, str) and token:
         return Token(token)
@@ -56,15 +56,15 @@ class Request:
         self, caller: Caller, handler: Handler, id: str | Token, user: str | None, tenant: str | None, wait: float = 0
     ) -> None:
         if not isinstance(id, Token):
-            _check_name("id", id)
+            check_name("id", id)
         self._identity: JSON = {}
         self._headers: dict[str, str] = {}
         if user is not None:
-            _check_name("user=", user)
+            check_name("user=", user)
             self._identity = {"caller": {"principal": user}}
             self._headers["Pawl-Principal"] = quote(user, safe="")
         if tenant is not None:
-            _check_name("tenant=", tenant)
+            check_name("tenant=", tenant)
             if user is None:
                 raise Invalid("tenant= requires user=; without a user, both come from the token")
             self._identity["caller"]["tenant"] = tenant
@@ -126,7 +126,7 @@ class Request:
                 raise
             return self._deliver(Completion(self._explain_refusal(problem)))
         with contextlib.suppress(Problem):  # the approver's name isn't worth failing for
-            review = review or self._server.get_optional(self._review_path(), is_review, self._headers)
+            review = review or self._server.get_optional(review_path(self._id), is_review, self._headers)
             self._approval = _result.from_review(review, None)
         # Including the intent saves the server from reading it from the grant.
         try:
@@ -181,7 +181,7 @@ class Request:
         return True
 
     def _respond_if_requested(self, intent: JSON) -> bool:
-        review = self._fetch(self._review_path(), is_review, None)
+        review = self._fetch(review_path(self._id), is_review, None)
         if review is None:
             return self._respond_if_started(self._key, intent) or self._respond_if_started(self._grant, intent)
         if review.get("details") != intent["details"]:
@@ -218,7 +218,7 @@ class Request:
 
     def _fetch_own_review(self) -> JSON | None:
         """A token that can audit reads every user's requests, but another user's says nothing about this user's key."""
-        review = self._fetch(self._review_path(), is_review, None)
+        review = self._fetch(review_path(self._id), is_review, None)
         if review and self._identity and review.get("for") != self._identity["caller"]["principal"]:
             return None
         return review
@@ -228,7 +228,7 @@ class Request:
         return self._fetch("/v1/status", is_operation, {**request, "intent": intent} if intent else request)
 
     def withdraw(self, why: str) -> None:
-        if self._fetch(self._review_path(), is_review, None) is None:
+        if self._fetch(review_path(self._id), is_review, None) is None:
             raise Invalid(f"this user has no approval request of kind {self._handler.kind} with this ID")
         try:
             review = self._server.send(
@@ -246,7 +246,7 @@ class Request:
         """Returns the result for a request that has ended. Only the request itself shows how, and who ended it."""
         result = _result.refused("expired" if problem.type == "expired" else "revoked", str(problem))
         with contextlib.suppress(Problem):
-            review = self._fetch(self._review_path(), is_review, None) if self._id else None
+            review = self._fetch(review_path(self._id), is_review, None) if self._id else None
             if review and (ended := _result.from_review(review, None)).status == "refused":
                 return replace(ended, text=result.text)
         return result
@@ -257,10 +257,6 @@ class Request:
 
     def _from_review(self, review: JSON) -> Result:
         return _result.from_review(review, self._server.address.link(review))
-
-    def _review_path(self) -> str:
-        # Escape slashes and dots, so that an ID such as ".." can't select another path.
-        return "/v1/approvals/" + quote(self._id, safe="").replace(".", "%2E")
 
     def _fetch(self, path: str, shape: Shape, body: JSON | None) -> JSON | None:
         """Fetches an approval request or an operation. Returns None if it doesn't exist or has another kind."""
@@ -436,7 +432,12 @@ class Request:
         return None
 
 
-def _check_name(what: str, name: object) -> None:
+def review_path(id: str) -> str:
+    # Escape slashes and dots, so that an ID such as ".." can't select another path.
+    return "/v1/approvals/" + quote(id, safe="").replace(".", "%2E")
+
+
+def check_name(what: str, name: object) -> None:
     try:
         valid = isinstance(name, str) and 0 < len(name.encode()) <= 255
     except UnicodeError:

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from ._clock import Stopwatch
 from ._fork import track_current_thread
 from ._handler import Call
-from ._http import Address, Server
+from ._http import Address
 
 log = logging.getLogger("pawl")
 
@@ -36,7 +36,7 @@ class Session:
         """close_timeout returns how many seconds close waits for running jobs."""
         self._pid = os.getpid()
         self.closing = threading.Event()
-        self.server = Server(address, self.closing)
+        self.server = address.open(self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
         self.worker_started = threading.Lock()  # acquired when the worker starts, and never released
         self._on_error = on_error

@@ -6,6 +6,7 @@ import { asProblem, Invalid, Problem, toPublicError, Unavailable } from "./error
 import type { Kind } from "./handler.js";
 import type { Headers, Response } from "./http.js";
 import type { Details } from "./json.js";
+import { checkName, reviewPath } from "./names.js";
 import { Owner } from "./owner.js";
 import {
   fromOperation,
@@ -29,7 +30,7 @@ import { Task, type TaskBody } from "./task.js";
 const reclaimEndpoint = "/v1/tasks/reclaim";
 const maxLongPollMs = 20_000; // many proxies time out after 30 seconds
 const maxAdmissionDelayMs = 31_000; // how late an unconfirmed admission can still arrive; the server's default lease
-const maxTimerMs = 2 ** 31 - 1;
+export const maxTimerMs = 2 ** 31 - 1;
 const callWindowMs = 600_000; // how long after admission a provider call may start; the server's default
 
 export interface RequestOptions {
@@ -155,7 +156,7 @@ export class Request {
     }
     // The approver's name isn't worth failing for.
     review ??= await server
-      .getOptional<Review>(this.#reviewPath(), isReview, this.#identityHeaders())
+      .getOptional<Review>(reviewPath(this.#id), isReview, this.#identityHeaders())
       .catch(() => undefined);
     this.#approval = review && fromReview(review, server.url);
     // Including the intent saves the server from reading it from the grant.
@@ -275,18 +276,13 @@ export class Request {
   }
 
   #fetchReview(): Promise<Review | undefined> {
-    return this.#fetch(this.#reviewPath(), isReview);
+    return this.#fetch(reviewPath(this.#id), isReview);
   }
 
   /** A token that can audit reads every user's requests, but another user's says nothing about this user's key. */
   async #fetchOwnReview(): Promise<Review | undefined> {
     const review = await this.#fetchReview();
     return this.#caller && review?.for !== this.#caller.principal ? undefined : review;
-  }
-
-  #reviewPath(): string {
-    // Escape slashes and dots, so that an ID such as ".." can't select another path.
-    return `/v1/approvals/${encodeURIComponent(this.#id).replaceAll(".", "%2E")}`;
   }
 
   /** Fetches an approval request or an operation. Returns undefined if it doesn't exist or has another kind. */
@@ -488,10 +484,4 @@ async function replayOrReject(misfit: string, respondedIfExists: Promise<boolean
     throw asProblem(error).keepUncertain();
   });
   if (!exists) throw new Invalid(misfit);
-}
-
-function checkName(what: string, name: unknown): void {
-  if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > 255 || /\p{Cs}/u.test(name)) {
-    throw new Invalid(`${what} must be a string with 1 to 255 bytes of UTF-8`);
-  }
 }

@@ -3,7 +3,7 @@
 import { events } from "./builtins.js";
 import { Stopwatch, sleep } from "./clock.js";
 import type { Call } from "./handler.js";
-import { type Address, Server } from "./http.js";
+import type { Address, Server } from "./http.js";
 import { typeName } from "./json.js";
 
 export type Listeners = {
@@ -23,7 +23,7 @@ export class Session {
 
   constructor(address: Address, listeners: Listeners) {
     events.setMaxListeners(0, this.#closing.signal);
-    this.server = new Server(address, this.#closing.signal);
+    this.server = address.open(this.#closing.signal);
     this.#listeners = listeners;
   }
 

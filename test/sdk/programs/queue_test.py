@@ -1,15 +1,14 @@
-"""Runs the Celery task, the fixture, and the hook of docs/reference/clients.md, which languages_test.go extracts."""
+"""Runs the Celery task and the hook of docs/reference/clients.md, which languages_test.go extracts."""
 
-import contextlib
 import importlib
 import sys
 
 from celery import Celery
 from celery.contrib.testing.worker import start_worker
 from celery.exceptions import SoftTimeLimitExceeded
-from fixture import pawl_server
 
 from pawl_client import Call, Found, NotSent, Pawl, Refused
+from pawl_client.testing import TemporaryServer
 
 pawl = Pawl()
 errors = {"unsent": NotSent(), "interrupted": SoftTimeLimitExceeded(), "declined": Refused()}
@@ -28,16 +27,16 @@ sys.modules["shop"] = sys.modules[__name__]
 app = Celery(broker="memory://", backend="cache+memory://")
 send_receipt = importlib.import_module("tasks").send_receipt
 
-with pawl_server(), pawl.worker(), start_worker(app, perform_ping_check=False):
+with TemporaryServer(pawl), pawl.worker(), start_worker(app, perform_ping_check=False):
     unsent, interrupted, declined = [send_receipt.delay(order) for order in list(errors)]
     assert unsent.get(timeout=120) == "sent"
     assert interrupted.get(timeout=120) == "found"
     assert isinstance(declined.get(timeout=120, propagate=False), RuntimeError)
     assert sorted(calls) == ["declined", "interrupted", "unsent", "unsent"], calls
 
-with pawl_server(), pawl.worker():  # the same client now has an empty store
+with TemporaryServer(pawl), pawl.worker():  # the same client now has an empty store
     assert send_receipt("declined") == "sent"
 
-with pawl_server(), contextlib.closing(pawl):
+with TemporaryServer(pawl):
     importlib.import_module("gunicorn_hook").post_worker_init(None)
     assert pawl._session().worker_started.locked()
