@@ -6,10 +6,10 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
-	"errors"
 	"html/template"
 	"log"
 	"net/http"
+	"sync"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
@@ -30,7 +30,8 @@ func (Credit) Kind() string { return "credit.create" }
 // Billing is the handler: the code that performs an approved credit.
 type Billing struct{}
 
-// Perform is where you call your provider, with c.OperationID as the idempotency key.
+// Perform is where you call your provider, with c.OperationID as the idempotency key. It updates no table of
+// the application, because a credit can succeed although Perform never returns. See ledger.go.
 func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	log.Printf("billing: credit %q to %q", c.Intent.Amount, c.Intent.Account)
 	return pawl.Succeeded("cr_8812"), nil
@@ -55,19 +56,35 @@ func run(ctx context.Context, password string, serve func(http.Handler) error) e
 		return err
 	}
 	defer gate.Close()
-	desk, err := approvals.New(ctx, gate,
-		approvals.Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true},
-		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead", StartAtOnce: true},
-		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead", StartAtOnce: true})
+	desk, err := newDesk(ctx, gate)
 	if err != nil {
 		return err
 	}
-	return serve(http.NewCrossOriginProtection().Handler(backOffice{desk: desk, password: password}))
+	db, err := openDatabase(ctx, "backoffice.db")
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	office := backOffice{desk: desk, ledger: ledger{db: db, desk: desk}, password: password}
+	ctx, stop := context.WithCancel(ctx)
+	var updating sync.WaitGroup
+	defer updating.Wait()
+	defer stop()
+	updating.Go(func() { office.ledger.keepRowsUpdated(ctx) })
+	return serve(http.NewCrossOriginProtection().Handler(office))
+}
+
+func newDesk(ctx context.Context, gate *pawl.Gate) (*approvals.Desk, error) {
+	return approvals.New(ctx, gate,
+		approvals.Rule{Kind: "credit.create", UpTo: "20.00 USD", Free: true},
+		approvals.Rule{Kind: "credit.create", UpTo: "500.00 USD", Role: "lead", StartAtOnce: true},
+		approvals.Rule{Kind: "credit.create", People: 2, Role: "lead", StartAtOnce: true})
 }
 
 // backOffice is the application's HTTP handler. Its approvals.Desk manages the requests, and runs their credits.
 type backOffice struct {
 	desk     *approvals.Desk
+	ledger   ledger
 	password string
 }
 
@@ -92,8 +109,10 @@ func (o backOffice) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch form("do") {
 	case "ask":
-		credit := Credit{Account: form("account"), Amount: form("amount"), Currency: "USD"}
-		_, err = o.desk.Run(ctx, approvals.Request{ID: form("ticket"), For: user, Intent: credit, Why: form("why")})
+		err = o.ledger.requestCredit(ctx, creditRow{
+			ticket: form("ticket"), account: form("account"), amount: form("amount"),
+			agent: user.Principal, why: form("why"),
+		})
 	case "approve":
 		_, err = o.desk.Approve(ctx, user, form("seen"), form("why"))
 	case "deny":
@@ -101,7 +120,7 @@ func (o backOffice) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "withdraw":
 		_, err = o.desk.Withdraw(ctx, user, form("ticket"), form("why"))
 	}
-	if err == nil || errors.Is(err, pawl.ErrPending) {
+	if err == nil {
 		err = o.renderPage(w, r, user)
 	}
 	if err != nil {

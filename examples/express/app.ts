@@ -1,18 +1,15 @@
 // A refund service that requires approval. See docs/guides/web-service.md.
 
-import { once } from "node:events";
-import type { AddressInfo } from "node:net";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { Invalid, Pawl, type Result, Reused, Unavailable } from "pawl-client";
+import { saveClick, updateRow } from "./records.js";
 import { createRefund, Details, findRefund, refundOutcome } from "./refunds.js";
 
-if (!URL.canParse(process.env.BILLING_URL ?? "")) throw new Error("set BILLING_URL to the billing provider's URL");
-
-const pawl = new Pawl({
+export const pawl = new Pawl({
   deadlineMs: 2000,
   onError: (error, call) => console.error("error in %s", call.requestId, error),
 });
-const refund = pawl.action("refund.create", {
+export const refund = pawl.action("refund.create", {
   details: Details,
   perform: createRefund,
   find: findRefund,
@@ -40,7 +37,7 @@ function readInput(request: Request): Input {
   };
 }
 
-const app = express().use(express.json());
+export const app = express().use(express.json());
 
 app.post("/orders/:order/refund", (request, response) => requestRefund(response, readInput(request), 0));
 
@@ -57,7 +54,10 @@ app.post("/orders/:order/refund/corrections/:revision", async (request, response
 });
 
 async function requestRefund(response: Response, { user, order, amount }: Input, revision: number): Promise<void> {
-  const result = await refund.ask(refundId(order, revision), { order, amount, currency: "USD" }, { user });
+  const row = saveClick(refundId(order, revision), order, amount, user);
+  if (row.amount !== amount || row.user !== user) throw new Reused();
+  const result = await updateRow(refund, row); // after an error, the loop continues with the row
+  if (!result) throw httpError(409, "this refund was requested before, and Pawl no longer has its status");
   const { status, reason, decidedBy, link, value } = result;
   const record = typeof value === "string" ? { id: value } : value; // a webhook has only the ID
   const warning = result.duplicateSuspected ? result.text : undefined; // for example, the bank returned the refund
@@ -81,11 +81,3 @@ app.use((error: Error & { status?: number }, request: Request, response: Respons
   response.set("Retry-After", "2");
   fail(503, "the result isn't confirmed; retry with the same URL and amount, so that the refund keeps the same ID");
 });
-
-const server = app.listen(Number(process.env.PORT ?? 8000), "127.0.0.1");
-await once(server, "listening");
-console.error(`running on http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-pawl.worker();
-
-// Finish the HTTP requests first, because they can start refunds. Closing the client then waits for those refunds.
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => server.close(() => pawl.close()));

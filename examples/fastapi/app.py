@@ -1,5 +1,6 @@
 """A refund service that requires approval. See docs/guides/web-service.md."""
 
+import asyncio
 import logging
 import os
 from collections.abc import AsyncIterator
@@ -8,9 +9,10 @@ from typing import Annotated
 
 from fastapi import Body, Depends, FastAPI, Header, HTTPException, Path, Request
 from fastapi.responses import JSONResponse
-from pawl_client import Invalid, Pawl, Result, Reused, Unavailable
+from pawl_client import Invalid, Pawl, Reused, Unavailable
 
-from refunds import Details, Refund, billing, create_refund, find_refund, refund_outcome
+import records
+from refunds import Details, billing, create_refund, find_refund, refund_outcome
 
 logging.basicConfig()
 log = logging.getLogger("shop")
@@ -22,8 +24,11 @@ refund = pawl.action("refund.create", find=find_refund, outcome=refund_outcome, 
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[None]:
     billing.base_url = os.environ["BILLING_URL"]
+    records.create_tables()
     async with billing, pawl.worker():
+        updating = asyncio.create_task(records.keep_rows_updated(refund))
         yield
+        updating.cancel()
 
 
 app = FastAPI(lifespan=lifespan)
@@ -61,8 +66,12 @@ def refund_id(order: str, revision: int) -> str:
 
 
 async def request_refund(order: str, revision: int, amount: str, user: str) -> JSONResponse:
-    details = Details(order=order, amount=amount, currency="USD")
-    result = await refund.ask_async(refund_id(order, revision), details, user=user)
+    row = records.save_click(refund_id(order, revision), order, amount, user)
+    if (row.amount, row.user) != (amount, user):
+        raise Reused()
+    result = await records.update_row(refund, row)  # after an error, the loop continues with the row
+    if result is None:
+        raise HTTPException(409, "this refund was requested before, and Pawl no longer has its status")
     body = {
         "status": result.status,
         "reason": result.reason,
@@ -74,7 +83,7 @@ async def request_refund(order: str, revision: int, amount: str, user: str) -> J
     return JSONResponse({name: value for name, value in body.items() if value is not None}, http_status(result))
 
 
-def http_status(result: Result[Refund | None]) -> int:
+def http_status(result: records.RefundResult) -> int:
     if result.status == "done":
         return 200
     if result.status != "refused":

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -30,8 +31,9 @@ const (
 // An example is a web service in the examples directory.
 type example struct {
 	language
-	checks [][]string // commands that lint, compile, and unit-test it
-	once   []string   // a command that calls once without a user, and prints the status
+	checks  [][]string // commands that lint, compile, and unit-test it
+	payouts []string   // the command that starts its service for payout runs
+	once    []string   // a command that calls once without a user, and prints the status
 }
 
 func (r *harness) examples(t *testing.T) []example {
@@ -46,24 +48,28 @@ func (r *harness) examples(t *testing.T) []example {
 	}
 	must.Succeed(t, os.Symlink(r.nodeModules, filepath.Join(express, "node_modules")))
 	source, mypyCache := absolute(t, "../../examples/fastapi"), filepath.Join(r.cache, "mypy-fastapi")
-	uvicorn := []string{r.python, "-m", "uvicorn", "app:app", "--port", "0", "--no-access-log"}
+	uvicorn := func(app string) []string {
+		return []string{r.python, "-m", "uvicorn", app, "--port", "0", "--no-access-log"}
+	}
 	return []example{{
-		language: language{name: "FastAPI", dir: fastapi, args: uvicorn},
+		language: language{name: "FastAPI", dir: fastapi, args: uvicorn("app:app")},
+		payouts:  uvicorn("payouts:app"),
 		checks: [][]string{
 			{r.ruff, "check", "--no-cache", source},
 			{r.ruff, "format", "--no-cache", "--diff", source},
 			{r.python, "-m", "mypy", "--strict", "--cache-dir", mypyCache, "--exclude", "_test.py", "."},
-			{r.python, "-m", "unittest", "test_refunds"},
+			{r.python, "-m", "unittest", "test_refunds", "test_app"},
 			{r.python, "check_action_test.py"},
 		},
 		once: []string{r.python, "-c", `from pawl_client import Pawl
 print(Pawl().action("receipt.send")(lambda call, order: 1).once("receipt-17", {"order": "17"}).status)`},
 	}, {
-		language: language{name: "Express", dir: express, args: []string{r.node, "dist/app.js"}},
+		language: language{name: "Express", dir: express, args: []string{r.node, "dist/main.js"}},
+		payouts:  []string{r.node, "dist/payouts.js"},
 		checks: [][]string{
 			{"node_modules/.bin/biome", "ci", "--error-on-warnings"},
 			{"node_modules/.bin/tsc"},
-			{r.node, "--test", "dist/refunds.test.js"},
+			{r.node, "--test", "dist/refunds.test.js", "dist/app.test.js"},
 		},
 		once: []string{r.node, "--input-type=module", "-e", `import { Pawl } from "pawl-client";
 const receipt = new Pawl().action("receipt.send", { perform: () => 1 });
@@ -92,15 +98,20 @@ func TestExamplesRefundAtMostOnce(t *testing.T) {
 		{name: "connection refused", play: (*shop).testNotSent, calls: "40.00"},
 		{name: "reset after sending", play: staysUnknown(resetConnection), calls: "40.00"},
 		{name: "redirect", play: staysUnknown(respondWith(http.StatusTemporaryRedirect)), calls: "40.00"},
+		{name: "pending refund", play: (*shop).testPending, calls: "40.00"},
+		{name: "resolution", play: (*shop).testResolution, calls: "40.00"},
+		{name: "expiration", play: (*shop).testExpiration},
 		{name: "corrections", play: (*shop).testCorrections, calls: "25.00"},
 		{name: "kill -9 during the call", play: (*shop).testCrash, calls: "40.00", long: true},
 	}
 	for _, e := range r.examples(t) {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()
+			env, _ := r.productionEnv(t)
 			for _, command := range e.checks {
-				r.run(t, e.dir, nil, command...)
+				r.run(t, e.dir, env, command...)
 			}
+			t.Run("payout run", func(t *testing.T) { r.testPayoutRun(t, e) })
 			for _, row := range rows {
 				if row.long && !needtest.Long() {
 					continue
@@ -151,12 +162,13 @@ func (s *shop) testApproval() {
 	s.app.kill()
 	s.decide(0, true)
 	s.startApp()
-	s.await("40.00", s.billing.amounts) // the worker needs no further request
+	s.awaitRecords("done  40.00") // the worker and the loop need no further request
 	s.awaitResponse(refundRoute, "40.00", isRefunded)
 }
 
 func (s *shop) testDenial() {
 	s.requestAndDecide(false)
+	s.awaitRecords("refused denied ")
 	s.want(s.post("alice", refundRoute, "40.00"), `403 .*"denied","decided_by":"bob"`)
 	s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
 }
@@ -164,6 +176,7 @@ func (s *shop) testDenial() {
 func (s *shop) testDecline() {
 	s.billing.setFault(respondWith(http.StatusPaymentRequired))
 	s.requestAndDecide(true)
+	s.awaitRecords("refused failed ")
 	s.awaitResponse(refundRoute, "40.00", `402 .*"failed"`)
 }
 
@@ -177,8 +190,11 @@ func (s *shop) testOutage() {
 		}
 		s.awaitLog("error in " + route)
 	}
+	s.awaitRecords("new  ")
 	must.Succeed(s.T, s.server.start())
-	s.requestAndDecide(true)
+	s.awaitRecords("waiting approval_pending ") // without another click
+	s.decide(0, true)
+	s.awaitRecords("done  40.00")
 	s.awaitResponse(refundRoute, "40.00", isRefunded)
 }
 
@@ -201,8 +217,46 @@ func staysUnknown(fault http.HandlerFunc) func(*shop) {
 		s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
 		s.want(s.post("alice", refundRoute, "40.00"), `202 .*"unknown"`)
 		s.billing.setFault(nil) // the lookup now finds the refund
+		s.awaitRecords("done  40.00")
 		s.awaitResponse(refundRoute, "40.00", isRefunded)
 	}
+}
+
+func (s *shop) startPendingRefund() {
+	s.billing.setFault(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusCreated)
+		fmt.Fprintf(w, `{"id": %q, "status": "pending"}`, refundID)
+	})
+	s.requestAndDecide(true)
+	s.awaitRecords("unknown recovering ")
+}
+
+func (s *shop) testPending() {
+	s.startPendingRefund()
+	s.billing.setFault(nil)
+	s.awaitRecords("done  40.00")
+}
+
+func (s *shop) testResolution() {
+	s.startPendingRefund()
+	resolve := []string{s.server.binary, "resolve", "refund-17-0", "succeeded", "--reason", "checked"}
+	s.await("^<nil>$", func() string { // it is rejected during a lookup
+		command := exec.CommandContext(s.Context(), resolve[0], resolve[1:]...)
+		command.Env = []string{"PAWL_SERVER=" + s.server.url(), "PAWL_TOKEN=" + adminToken}
+		return fmt.Sprint(command.Run())
+	})
+	s.awaitRecords("done  40.00")
+}
+
+func (s *shop) testExpiration() {
+	s.server.kill()
+	config := filepath.Join(s.server.dir, "pawl.yaml")
+	expiring := strings.ReplaceAll(read(s.T, config), "start_at_once: true", "answer_within: 1s")
+	must.Succeed(s.T, os.WriteFile(config, []byte(expiring), 0o600))
+	must.Succeed(s.T, s.server.start())
+	s.want(s.post("alice", refundRoute, "40.00"), "(202|410)")
+	s.awaitRecords("refused (expired|withdrawn) ")
+	s.want(s.post("alice", refundRoute, "40.00"), "410") // another click doesn't reopen it
 }
 
 func (s *shop) testCorrections() {
@@ -237,19 +291,23 @@ func (s *shop) testCrash() {
 	s.billing.setFault(nil)
 	s.startApp()
 	s.want(s.post("alice", correctionRoute+"1", "25.00"), "409")
+	s.awaitRecords("done  40.00")
 	s.awaitResponse(refundRoute, "40.00", isRefunded)
 }
 
 func TestGuideQuotesTheWebServices(t *testing.T) {
 	var source string
-	for _, name := range []string{"fastapi/app.py", "fastapi/test_refunds.py", "express/refunds.test.ts"} {
+	for _, name := range []string{
+		"fastapi/app.py", "fastapi/records.py", "fastapi/payouts.py", "fastapi/test_refunds.py", "fastapi/test_app.py",
+		"express/refunds.test.ts", "express/app.test.ts",
+	} {
 		source += read(t, "../../examples/"+name)
 	}
 	source += read(t, "programs/check_action_test.py")
 	guide := read(t, "../../docs/guides/web-service.md")
 	for _, block := range regexp.MustCompile("(?s)```(?:python|ts)\n(.*?)```").FindAllStringSubmatch(guide, -1) {
 		for line := range strings.Lines(block[1]) {
-			if !strings.Contains(source, line) {
+			if !strings.Contains(source, strings.TrimLeft(line, " ")) {
 				t.Errorf("this line isn't in the examples: %s", line)
 			}
 		}

@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	_ "modernc.org/sqlite"
+
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -32,21 +35,29 @@ type shop struct {
 	billing *billing
 	app     *program
 	url     string
+
+	database string // the path of the example's own tables
 }
 
 func (r *harness) newShop(t *testing.T, e example) *shop {
-	s := &shop{T: t, tools: r.tools, example: e, server: r.productionServer(t), billing: &billing{}}
+	return r.newShopWith(t, e, "## Configure the server")
+}
+
+// newShopWith starts an example with the configuration that follows a heading of the guide.
+func (r *harness) newShopWith(t *testing.T, e example, heading string) *shop {
+	s := &shop{T: t, tools: r.tools, example: e, server: r.productionServer(t, heading), billing: &billing{}}
 	s.billing.listen(t, porttest.Reserve(t))
-	s.example.env = append(r.env(),
-		"PAWL_SERVER="+s.server.url(), "PAWL_TOKEN="+appToken, "BILLING_URL="+s.billing.URL, "PORT=0")
+	s.database = filepath.Join(t.TempDir(), "shop.db")
+	s.example.env = append(r.env(), "PAWL_SERVER="+s.server.url(), "PAWL_TOKEN="+appToken,
+		"BILLING_URL="+s.billing.URL, "PORT=0", "SHOP_DB="+s.database)
 	s.startApp()
 	return s
 }
 
-// productionServer starts a server with the documented configuration. It keeps its address when it restarts.
-func (r *harness) productionServer(t *testing.T) *server {
-	page := read(t, "../../docs/guides/web-service.md")
-	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1]
+// productionServer starts a server with a documented configuration. It keeps its address when it restarts.
+func (r *harness) productionServer(t *testing.T, heading string) *server {
+	_, section, _ := strings.Cut(read(t, "../../docs/guides/web-service.md"), heading)
+	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section)[1]
 	s := &server{binary: r.binary, dir: t.TempDir()}
 	write := func(name, text string) {
 		must.Succeed(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
@@ -88,9 +99,28 @@ func (s *shop) awaitLog(pattern string) []string {
 	return s.await(pattern, s.app.log.String)
 }
 
+// awaitRecords waits until order 17's refund has a status and a reason, and the order has a refunded amount.
+func (s *shop) awaitRecords(pattern string) {
+	s.Helper()
+	db := must.Value(sql.Open("sqlite", s.database+"?_pragma=busy_timeout(10000)"))
+	defer db.Close()
+	s.await("^"+pattern+"$", func() (got string) {
+		const query = "SELECT status || ' ' || coalesce(reason, '') || ' ' || coalesce(refunded, '') " +
+			"FROM refunds JOIN orders ON orders.id = order_id WHERE order_id = '17'"
+		if err := db.QueryRowContext(s.Context(), query).Scan(&got); err != nil {
+			return err.Error()
+		}
+		return got
+	})
+}
+
 // send returns the response as "STATUS RETRY-AFTER BODY", or the error.
 func (s *shop) send(user, route, body string) string {
-	request, _ := http.NewRequestWithContext(s.Context(), http.MethodPost, s.url+route, strings.NewReader(body))
+	return s.sendWith(http.MethodPost, user, route, body)
+}
+
+func (s *shop) sendWith(method, user, route, body string) string {
+	request, _ := http.NewRequestWithContext(s.Context(), method, s.url+route, strings.NewReader(body))
 	request.Header = http.Header{"Content-Type": {"application/json"}, "X-User": {user}}
 	request.Close = true
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
@@ -142,6 +172,8 @@ type billing struct {
 	mu    sync.Mutex
 	calls []map[string]string
 	fault http.HandlerFunc // if set, it responds to calls, and lookups find nothing
+
+	hangAfter int // if set, later calls get no response
 }
 
 func (b *billing) listen(t *testing.T, address string) {
@@ -161,9 +193,12 @@ func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		b.calls = append(b.calls, call)
 	}
 	calls, fault := b.calls, b.fault
+	hangs := b.hangAfter > 0 && len(calls) > b.hangAfter
 	b.mu.Unlock()
 	found := slices.IndexFunc(calls, func(c map[string]string) bool { return c["key"] == path.Base(r.URL.Path) })
 	switch {
+	case r.Method == http.MethodPost && hangs:
+		<-r.Context().Done()
 	case r.Method == http.MethodPost && fault != nil:
 		fault(w, r)
 	case r.Method == http.MethodPost:

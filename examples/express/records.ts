@@ -1,0 +1,93 @@
+// The shop's own tables, and the loop that makes them follow the status of each refund in Pawl.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import Database from "libsql";
+import { type Action, Invalid, type Result, Reused } from "pawl-client";
+import type { Details } from "./refunds.js";
+
+export const submitWithinMs = 7 * 24 * 3600_000; // it must be shorter than Pawl's retention period
+
+// A refund's status is "new" until Pawl has given it one, and "flagged" if an operator must check it.
+const isOpen = "status IN ('new', 'waiting', 'unknown')";
+
+export const db = new Database(process.env.SHOP_DB ?? "shop.db");
+db.exec(`
+  PRAGMA busy_timeout = 5000;
+  CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, refunded TEXT);
+  CREATE TABLE IF NOT EXISTS refunds (
+    id TEXT PRIMARY KEY, order_id TEXT NOT NULL, amount TEXT NOT NULL, user TEXT NOT NULL, created_at REAL NOT NULL,
+    status TEXT NOT NULL DEFAULT 'new', reason TEXT, check_at REAL NOT NULL
+  );
+  CREATE INDEX IF NOT EXISTS open_refunds ON refunds (check_at) WHERE ${isOpen};
+`);
+
+type Row = { id: string; order_id: string; amount: string; user: string; created_at: number; status: string };
+type RefundAction = Action<Details, unknown>;
+
+/** Returns the row with this ID, and inserts it if it is missing. It can have another amount or user. */
+export const saveClick = db.transaction((id: string, order: string, amount: string, user: string): Row => {
+  const now = Date.now();
+  db.prepare("INSERT INTO orders (id) VALUES (?) ON CONFLICT DO NOTHING").run(order); // a real shop has the order
+  db.prepare(
+    `INSERT INTO refunds (id, order_id, amount, user, created_at, check_at) VALUES (?, ?, ?, ?, ?, ?)
+     ON CONFLICT DO NOTHING`,
+  ).run(id, order, amount, user, now, now);
+  return db.prepare("SELECT * FROM refunds WHERE id = ?").get(id) as Row;
+});
+
+/** Saves and returns the refund's state in Pawl. It returns undefined if Pawl no longer knows the refund. */
+export async function updateRow(refund: RefundAction, row: Row): Promise<Result | undefined> {
+  const result = await readOrSubmit(refund, row).catch((error) => {
+    if (error instanceof Invalid || error instanceof Reused) saveResult(row, undefined); // no retry can help
+    throw error;
+  });
+  saveResult(row, result);
+  return result;
+}
+
+async function readOrSubmit(refund: RefundAction, row: Row): Promise<Result | undefined> {
+  const { id, user } = row;
+  let result = await refund.status(id, { user }); // first, because ask resubmits an expired request
+  // After a purge or a restore, a refund that was paid has no status either.
+  if (!result && row.status === "new" && Date.now() - row.created_at < submitWithinMs) {
+    result = await refund.ask(id, { order: row.order_id, amount: row.amount, currency: "USD" }, { user });
+  }
+  if (result?.status === "refused" && result.reason === "expired") {
+    // The refund can have started at the last moment. Only a withdrawal rules that out.
+    const final = await refund.withdraw(id, { user, why: "expired" });
+    return final.status === "refused" ? result : final;
+  }
+  return result;
+}
+
+const saveResult = db.transaction((row: Row, result: Result | undefined): void => {
+  const status = result?.status ?? "flagged";
+  // Another process can have ended the row. Only the one that ends it updates the order.
+  const update = db.prepare(`UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND ${isOpen}`);
+  if (update.run(status, result?.reason ?? null, row.id).changes === 0) return;
+  if (status === "done") db.prepare("UPDATE orders SET refunded = ? WHERE id = ?").run(row.amount, row.order_id);
+  if (status === "flagged") {
+    console.error("an operator must check %s at the provider, because Pawl has no status for it", row.id);
+  }
+});
+
+export async function updateDueRows(refund: RefundAction, now: number, signal?: AbortSignal): Promise<void> {
+  const due = db.prepare(`SELECT * FROM refunds WHERE ${isOpen} AND check_at <= ? ORDER BY check_at`).all(now);
+  for (const row of due as Row[]) {
+    if (signal?.aborted) return;
+    try {
+      const checkAt = now + Math.min((now - row.created_at) / 10, 300_000); // a tenth of its age, up to five minutes
+      db.prepare("UPDATE refunds SET check_at = ? WHERE id = ?").run(checkAt, row.id);
+      await updateRow(refund, row);
+    } catch (error) {
+      console.error("the record of %s wasn't updated", row.id, error);
+    }
+  }
+}
+
+export async function keepRowsUpdated(refund: RefundAction, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await updateDueRows(refund, Date.now(), signal).catch((error) => console.error("no refunds were read", error));
+    await sleep(1000, undefined, { signal }).catch(() => {}); // it fails only if the signal aborts it
+  }
+}

@@ -1,0 +1,125 @@
+"""The shop's own tables, and the loop that makes them follow the status of each refund in Pawl."""
+
+import asyncio
+import logging
+import os
+import sqlite3
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import NamedTuple
+
+from pawl_client import Action, Invalid, Result, Reused
+
+from refunds import Details, Refund
+
+log = logging.getLogger("shop")
+
+SUBMIT_WITHIN = 7 * 24 * 3600  # seconds; it must be shorter than Pawl's retention period
+
+# A refund's status is "new" until Pawl has given it one, and "flagged" if an operator must check it.
+IS_OPEN = "status IN ('new', 'waiting', 'unknown')"
+TABLES = f"""
+CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, refunded TEXT);
+CREATE TABLE IF NOT EXISTS refunds (
+    id TEXT PRIMARY KEY, order_id TEXT NOT NULL, amount TEXT NOT NULL, user TEXT NOT NULL, created_at REAL NOT NULL,
+    status TEXT NOT NULL DEFAULT 'new', reason TEXT, check_at REAL NOT NULL
+);
+CREATE INDEX IF NOT EXISTS open_refunds ON refunds (check_at) WHERE {IS_OPEN};
+"""
+SELECT_ROWS = "SELECT id, order_id, amount, user, created_at, status FROM refunds"
+
+
+class Row(NamedTuple):
+    id: str
+    order: str
+    amount: str
+    user: str
+    created_at: float
+    status: str
+
+
+@contextmanager
+def transaction() -> Iterator[sqlite3.Connection]:
+    with closing(sqlite3.connect(os.environ.get("SHOP_DB", "shop.db"))) as db, db:
+        yield db
+
+
+def create_tables() -> None:
+    with transaction() as db:
+        db.executescript(TABLES)
+
+
+def save_click(id: str, order: str, amount: str, user: str) -> Row:
+    """Returns the row with this ID, and inserts it if it is missing. It can have another amount or user."""
+    now = time.time()
+    with transaction() as db:
+        db.execute("INSERT INTO orders (id) VALUES (?) ON CONFLICT DO NOTHING", [order])  # a real shop has the order
+        db.execute(
+            "INSERT INTO refunds (id, order_id, amount, user, created_at, check_at) VALUES (?, ?, ?, ?, ?, ?) "
+            "ON CONFLICT DO NOTHING",
+            [id, order, amount, user, now, now],
+        )
+        return Row(*db.execute(f"{SELECT_ROWS} WHERE id = ?", [id]).fetchone())
+
+
+RefundAction = Action[Details, Refund | None]
+RefundResult = Result[Refund | None]
+
+
+async def update_row(refund: RefundAction, row: Row) -> RefundResult | None:
+    """Saves and returns the refund's state in Pawl. It returns None if Pawl no longer knows the refund."""
+    try:
+        result = await read_or_submit(refund, row)
+    except (Invalid, Reused):  # no retry can help
+        save_result(row, None)
+        raise
+    save_result(row, result)
+    return result
+
+
+async def read_or_submit(refund: RefundAction, row: Row) -> RefundResult | None:
+    result = await refund.status_async(row.id, user=row.user)  # first, because ask resubmits an expired request
+    # After a purge or a restore, a refund that was paid has no status either.
+    if result is None and row.status == "new" and time.time() - row.created_at < SUBMIT_WITHIN:
+        details = Details(order=row.order, amount=row.amount, currency="USD")
+        result = await refund.ask_async(row.id, details, user=row.user)
+    if result and result.status == "refused" and result.reason == "expired":
+        # The refund can have started at the last moment. Only a withdrawal rules that out.
+        final = await refund.withdraw_async(row.id, user=row.user, why="expired")
+        return result if final.status == "refused" else final
+    return result
+
+
+def save_result(row: Row, result: RefundResult | None) -> None:
+    status, reason = (result.status, result.reason) if result else ("flagged", None)
+    with transaction() as db:
+        # Another process can have ended the row. Only the one that ends it updates the order.
+        update = f"UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND {IS_OPEN}"
+        changed = db.execute(update, [status, reason, row.id]).rowcount
+        if changed and status == "done":
+            db.execute("UPDATE orders SET refunded = ? WHERE id = ?", [row.amount, row.order])
+    if changed and status == "flagged":
+        log.error("an operator must check %s at the provider, because Pawl has no status for it", row.id)
+
+
+async def update_due_rows(refund: RefundAction, now: float) -> None:
+    with transaction() as db:
+        due = db.execute(f"{SELECT_ROWS} WHERE {IS_OPEN} AND check_at <= ? ORDER BY check_at", [now]).fetchall()
+    for row in map(Row._make, due):
+        try:
+            with transaction() as db:  # back off by a tenth of the row's age, up to five minutes
+                check_at = now + min((now - row.created_at) / 10, 300)
+                db.execute("UPDATE refunds SET check_at = ? WHERE id = ?", [check_at, row.id])
+            await update_row(refund, row)
+        except Exception:
+            log.exception("the record of %s wasn't updated", row.id)
+
+
+async def keep_rows_updated(refund: RefundAction) -> None:
+    while True:
+        try:
+            await update_due_rows(refund, time.time())
+        except sqlite3.Error:
+            log.exception("the open refunds weren't read")
+        await asyncio.sleep(1)

@@ -1,0 +1,82 @@
+import os
+import tempfile
+import time
+from typing import Any
+from unittest import IsolatedAsyncioTestCase
+from unittest.mock import patch
+
+import httpx
+from pawl_client.testing import TemporaryServer
+
+import records
+from app import app, pawl, refund
+from refunds import billing
+
+RULES = [{"kind": "refund.create", "role": "lead"}]
+
+
+class RefundTest(IsolatedAsyncioTestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        record = {"id": "re_1", "status": "succeeded"}
+        response = httpx.Response(201, json=record, request=httpx.Request("POST", "/refunds"))
+        patch.dict(os.environ, SHOP_DB=os.path.join(directory.name, "shop.db")).start()
+        self.provider = patch.object(billing, "post", return_value=response).start()
+        self.addCleanup(patch.stopall)
+        records.create_tables()
+
+    async def click(self) -> int:
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop") as client:
+            response = await client.post("/orders/17/refund", json={"amount": "40.00"}, headers={"X-User": "alice"})
+        return response.status_code
+
+    async def read_records(self) -> Any:
+        """Runs the loop once, and returns the refund's status and the order's refunded amount."""
+        await records.update_due_rows(refund, time.time() + 300)
+        with records.transaction() as db:
+            return db.execute("SELECT status, refunded FROM refunds JOIN orders ON orders.id = order_id").fetchone()
+
+    async def test_approval_marks_the_order(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            self.assertEqual(await self.click(), 202)
+            self.assertEqual((await server.approve_async("refund-17-0")).status, "done")
+            self.assertEqual(await self.read_records(), ("done", "40.00"))
+
+    async def test_denial_ends_the_row(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            await self.click()
+            server.deny("refund-17-0")
+            self.assertEqual(await self.read_records(), ("refused", None))
+        self.provider.assert_not_called()
+
+    async def test_resolution_marks_the_order(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            await self.click()
+            with server.losing_outcomes():
+                await server.approve_async("refund-17-0")
+            server.resolve("refund-17-0", succeeded=True, value="re_1")
+            self.assertEqual(await self.read_records(), ("done", "40.00"))
+        self.provider.assert_called_once()
+
+    async def test_row_that_pawl_has_lost_is_not_submitted_again(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES):
+            await self.click()
+        async with TemporaryServer(pawl, approvals=RULES):  # as after a restore
+            self.assertEqual(await self.read_records(), ("flagged", None))
+            self.assertEqual(await self.click(), 409)
+            self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
+
+    async def test_old_row_is_not_submitted(self) -> None:
+        records.save_click("refund-17-0", "17", "40.00", "alice")
+        with records.transaction() as db:
+            db.execute("UPDATE refunds SET created_at = created_at - ?", [records.SUBMIT_WITHIN])
+        async with TemporaryServer(pawl, approvals=RULES):
+            self.assertEqual(await self.read_records(), ("flagged", None))
+
+    async def test_error_in_one_row_does_not_stop_the_others(self) -> None:
+        records.save_click("x" * 300, "16", "40.00", "alice")
+        records.save_click("refund-17-0", "17", "40.00", "alice")
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            await records.update_due_rows(refund, time.time())
+            self.assertEqual(server.deny("refund-17-0").reason, "denied")
