@@ -200,7 +200,7 @@ def _respond(caller: Caller, step: Step[object]) -> None:
 
 def _identify(user: str | None, roles: Sequence[str], tenant: str | None) -> Headers:
     """Returns the headers that name the user."""
-    if isinstance(roles, str):
+    if not isinstance(roles, list | tuple | set | frozenset):
         raise Invalid('roles= must be a list, such as ["lead"]')
     if user is None:
         if roles or tenant is not None:
@@ -249,6 +249,9 @@ def _get(headers: Headers, id: str) -> Step[Review | None]:
 
 
 def _decide(headers: Headers, seen: str, approve: bool, why: str) -> Step[Review]:
+    if not isinstance(seen, str):
+        raise Invalid("seen must be a review's seen, which is set only if the request awaits this user")
+
     def step(server: Server) -> Review:
         body = server.send("/v1/answers", is_review, {"seen": seen, "approve": approve, "why": why}, headers).body
         return to_review(body, server.address.link(body))

@@ -39,7 +39,7 @@ def start_server(
             process.wait()
             log.seek(0)
             output = log.read().decode(errors="replace")
-            raise Misconfigured(f"{command[0]} serve --temporary, which needs version 1.3 or later, failed: {output}")
+            raise Misconfigured(f"{command[0]} serve --temporary failed: {output}")
     server: JSON = json.loads(ready)
     return server
 

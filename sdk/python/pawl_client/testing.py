@@ -46,6 +46,8 @@ class TemporaryServer:
         """
         if approvals is not None and config is not None:
             raise Misconfigured("pass either approvals= or config=")
+        if isinstance(approvals, str | os.PathLike | Mapping):
+            raise Misconfigured("approvals= must be a list of rules; pass a file as config=")
         self._pawl = pawl
         self._approvals = approvals
         self._config = config
@@ -96,7 +98,8 @@ class TemporaryServer:
         """Approves a request as each user in by, and returns its state.
 
         After the last approval, the action runs in this thread, and so in its database transaction. By default, there
-        is one approver, and each approver has every role that the rules name.
+        is one approver, and each approver has every role that the rules name. If the application has already approved
+        the request, this only runs the action. For an async action, use approve_async, or it runs in another thread.
 
         Raises Invalid if there is no such request, and NotAllowed if a user can't approve it.
         """
@@ -156,7 +159,8 @@ class TemporaryServer:
         operations = [op for op in operations if op.get("tenant") == tenant or op["id"] == id]
         if len(operations) != 1:
             raise Invalid(
-                f"{len(operations)} unfinished actions have the ID {id!r}; check tenant=, or pass its operation ID"
+                f"{len(operations)} actions with an unknown outcome have the ID {id!r}; "
+                "check its status and tenant=, or pass its operation ID"
             )
         outcome = {"status": "succeeded", "result": encode_result(value)} if succeeded else {"status": "failed"}
         resolution = {"outcome": outcome, "reason": "resolved in a test", "may_still_run": not succeeded}
@@ -177,6 +181,8 @@ class TemporaryServer:
         self, id: str, by: str | Sequence[str] | None, roles: Sequence[str] | None, tenant: str | None
     ) -> Review:
         review = self._find(id, tenant)
+        if review.result.reason == "approved":
+            return review
         for user in [by] if by is None or isinstance(by, str) else by:
             seen, approver = self._read_as(id, user, roles, tenant)
             review = self._operator.approve(seen, **approver)

@@ -66,6 +66,9 @@ export async function decide(
   approve: boolean,
   options: DecisionOptions,
 ): Promise<Review> {
+  if (typeof seen !== "string") {
+    throw new Invalid("seen must be a review's seen, which is set only if the request awaits this user");
+  }
   const headers = identify(options);
   const decision = { seen, approve, why: options.why };
   const { body } = await server.send<ReviewBody>("/v1/answers", decision, { shape: isReview, headers });

@@ -57,8 +57,12 @@ async function spawnServer(config: string | undefined): Promise<ServerProcess> {
     });
   });
   const line = await Promise.race([ready, closed.then(() => undefined)]);
-  if (!line) throw new Misconfigured(`${command} serve --temporary, which needs version 1.3 or later, failed: ${log}`);
+  if (!line) throw new Misconfigured(`${command} serve --temporary failed: ${log}`);
+  // A test that fails before it closes the server must not keep the test run from ending.
+  const handles = [child, child.stdin, child.stdout, child.stderr] as unknown as { ref(): void; unref(): void }[];
+  for (const handle of handles) handle.unref();
   const stop = async () => {
+    for (const handle of handles) handle.ref();
     child.stdin.destroy(); // the command can be a script that has started the server
     child.kill("SIGKILL");
     await closed;

@@ -86,7 +86,8 @@ export class TemporaryServer {
   /**
    * Approves a request as each user in by, and returns its state. By default, there is one approver.
    *
-   * After the last approval, the action runs in this call's async context, and so in its database transaction.
+   * After the last approval, the action runs in this call's async context, and so in its database transaction. If the
+   * application has already approved the request, this only runs the action.
    *
    * Throws Invalid if there is no such request, and NotAllowed if a user can't approve it.
    */
@@ -95,7 +96,8 @@ export class TemporaryServer {
     options: Omit<DeciderOptions, "by"> & { by?: string | readonly string[] } = {},
   ): Promise<Result> {
     let review = await this.#read(id, this.#approver({ tenant: options.tenant }));
-    for (const by of [options.by].flat()) review = await this.#decide(id, true, { ...options, by });
+    const approvers = review.result.reason === "approved" ? [] : [options.by].flat();
+    for (const by of approvers) review = await this.#decide(id, true, { ...options, by });
     const action = this.#binding.actions.get(review.kind);
     if (!action || review.result.reason !== "approved") return review.result;
     return action.ask(review.id, review.details, { user: review.user, tenant: review.tenant });
@@ -123,12 +125,15 @@ export class TemporaryServer {
    */
   async resolve(id: string, options: { succeeded: boolean; value?: unknown; tenant?: string }): Promise<Result> {
     const { succeeded, value, tenant } = options;
+    if (typeof succeeded !== "boolean") throw new Invalid("succeeded must be true or false");
     const operations = (await this.#listUnfinished().catch(rethrow)).filter(
       (op) => op.id === id || ((op.grant === id || op.key === id) && op.tenant === tenant),
     );
     if (operations.length !== 1) {
-      const advice = "check tenant, or pass its operation ID";
-      throw new Invalid(`${operations.length} unfinished actions have the ID ${JSON.stringify(id)}; ${advice}`);
+      const advice = "check its status and tenant, or pass its operation ID";
+      throw new Invalid(
+        `${operations.length} actions with an unknown outcome have the ID ${JSON.stringify(id)}; ${advice}`,
+      );
     }
     const outcome = succeeded ? { status: "succeeded", result: encodeResult(value) } : { status: "failed" };
     const resolution = { outcome, reason: "resolved in a test", may_still_run: !succeeded };

@@ -48,6 +48,19 @@ test("the last approval runs the action here", async (t) => {
   assert.deepEqual([result.value, result.decidedBy, transactions], ["re_17", "carol", ["test"]]);
 });
 
+test("approve runs what the application approved", async (t) => {
+  const { pawl, server, ask, transactions } = await setUp(t);
+  await ask("17");
+  await assert.rejects(pawl.approve(undefined, lead), /awaits this user/);
+  await pawl.approve((await pawl.inbox(lead)).reviews[0].seen, lead);
+  assert.deepEqual([(await server.approve("refund-17")).decidedBy, transactions.length], ["bob", 1]);
+});
+
+test("a server that isn't closed lets the process end", () => {
+  const program = `require("pawl-client/testing").TemporaryServer.start(new (require("pawl-client").Pawl)())`;
+  execFileSync(process.execPath, ["-e", program], { timeout: 60_000 });
+});
+
 test("tenants", async (t) => {
   const { server, ask } = await setUp(t);
   for (const tenant of ["acme", "globex"]) await ask("17", { tenant });

@@ -40,6 +40,14 @@ class KitTest(unittest.TestCase):
         self.assertEqual((result.value, result.decided_by), ("re_17", "carol"))
         self.assertEqual(self.threads, [threading.current_thread()])
 
+    def test_approve_runs_what_the_application_approved(self) -> None:
+        with TemporaryServer(self.pawl, RULES) as server:
+            self.ask("17")
+            self.assertRaisesRegex(Invalid, "awaits this user", self.pawl.approve, None, **LEAD)
+            self.pawl.approve(self.pawl.inbox(**LEAD).reviews[0].seen or "", **LEAD)
+            self.assertEqual(server.approve("refund-17").decided_by, "bob")
+        self.assertEqual(self.threads, [threading.current_thread()])
+
     def test_tenants(self) -> None:
         with TemporaryServer(self.pawl, RULES) as server:
             for tenant in "acme", "globex":
