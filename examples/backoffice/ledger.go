@@ -19,9 +19,11 @@ import (
 const submitWithin = 7 * 24 * time.Hour
 
 // A credit's status is "new" until Pawl has given it one, "open" until it is "done" or "refused", and "flagged" if an
-// operator must check it.
+// operator must check it. It is "rejected" if Pawl saved no request, and another click then replaces the row.
 const (
-	isOpen = "status IN ('new', 'open')"
+	isOpen      = "status IN ('new', 'open')"
+	isSameClick = "ticket = ? AND account = ? AND amount = ? AND agent = ?"
+
 	tables = `
 CREATE TABLE IF NOT EXISTS accounts (id TEXT PRIMARY KEY, credited_cents INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS credits (
@@ -60,14 +62,14 @@ func (l ledger) requestCredit(ctx context.Context, click creditRow) error {
 	if click.ticket == "" || !regexp.MustCompile(`^[1-9]\d{0,5}\.\d\d$`).MatchString(click.amount) {
 		return driver.Errorf(pawl.ErrInvalid, "enter a ticket, and an amount such as 250.00")
 	}
-	_, err := l.db.ExecContext(ctx, "INSERT INTO credits (ticket, account, amount, agent, why, created_at) "+
-		"VALUES (?, ?, ?, ?, ?, unixepoch()) ON CONFLICT DO NOTHING",
+	_, err := l.db.ExecContext(ctx, "REPLACE INTO credits (ticket, account, amount, agent, why, created_at) "+
+		"SELECT ?1, ?2, ?3, ?4, ?5, unixepoch() "+
+		"WHERE NOT EXISTS (SELECT 1 FROM credits WHERE ticket = ?1 AND status != 'rejected')",
 		click.ticket, click.account, click.amount, click.agent, click.why)
 	if err != nil {
 		return err
 	}
-	rows, err := l.readRows(ctx, "ticket = ? AND account = ? AND amount = ? AND agent = ?",
-		click.ticket, click.account, click.amount, click.agent)
+	rows, err := l.readRows(ctx, isSameClick, click.ticket, click.account, click.amount, click.agent)
 	if err != nil {
 		return err
 	}
@@ -86,6 +88,10 @@ func (l ledger) updateRow(ctx context.Context, row creditRow) error {
 	isRecent := time.Duration(row.ageSeconds)*time.Second < submitWithin
 	if errors.Is(err, pawl.ErrNotFound) && row.status == "new" && isRecent {
 		_, err = l.desk.Run(ctx, request)
+		isDecided := errors.Is(err, approvals.ErrDenied) || errors.Is(err, approvals.ErrWithdrawn)
+		if errors.Is(err, pawl.ErrInvalid) || errors.Is(err, pawl.ErrRefused) && !isDecided {
+			return errors.Join(err, l.saveRejection(ctx, row))
+		}
 	}
 	switch {
 	case err == nil:
@@ -113,8 +119,10 @@ func (l ledger) saveStatus(ctx context.Context, row creditRow, status string) er
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // it does nothing after the commit
-	// Another process can have ended the row. Only the one that ends it updates the account.
-	result, err := tx.ExecContext(ctx, "UPDATE credits SET status = ? WHERE ticket = ? AND "+isOpen, status, row.ticket)
+	// Another process can have ended or replaced the row. Only the one that ends it updates the account.
+	result, err := tx.ExecContext(ctx,
+		"UPDATE credits SET status = ? WHERE status NOT IN ('done', 'refused', 'flagged') AND "+isSameClick,
+		status, row.ticket, row.account, row.amount, row.agent)
 	if err != nil {
 		return err
 	}
@@ -131,6 +139,12 @@ func (l ledger) saveStatus(ctx context.Context, row creditRow, status string) er
 		}
 	}
 	return tx.Commit()
+}
+
+func (l ledger) saveRejection(ctx context.Context, row creditRow) error {
+	_, err := l.db.ExecContext(ctx, "UPDATE credits SET status = 'rejected' WHERE status = 'new' AND "+isSameClick,
+		row.ticket, row.account, row.amount, row.agent)
+	return err
 }
 
 func (l ledger) readRows(ctx context.Context, condition string, args ...any) (found []creditRow, _ error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -177,6 +178,16 @@ func TestLedgerFollowsEveryEnding(t *testing.T) {
 			f.billing.respond = lostResponse
 			resolution := admin.Resolution{Succeeded: true, By: "olga", Reason: "found at the provider"}
 			must.Value(admin.Resolve(f.Context(), f.store, f.approveAndRun(), resolution))
+			f.want("done", 25000)
+		},
+		"rejected click": func(f *fixture) {
+			row := creditRow{ticket: "ticket-42", account: "A-1", amount: "25.00", agent: "alice"}
+			row.why = strings.Repeat("long", 1000)
+			if err := f.requestCredit(f.Context(), row); !errors.Is(err, pawl.ErrInvalid) {
+				f.Errorf("a long reason: got %v", err)
+			}
+			f.want("rejected", 0)
+			f.approveAndRun()
 			f.want("done", 25000)
 		},
 		"restore": func(f *fixture) {

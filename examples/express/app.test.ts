@@ -9,7 +9,7 @@ process.env.SHOP_DB = ":memory:"; // before records.ts opens the database
 const { app, pawl, refund } = await import("./app.js");
 const { db, saveClick, submitWithinMs, updateDueRows } = await import("./records.js");
 
-const approvals = [{ kind: "refund.create", role: "lead" }];
+const approvals = [{ kind: "refund.create", role: "lead", up_to: "500.00 USD" }];
 
 async function listen(t: TestContext, listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, "127.0.0.1");
@@ -32,7 +32,8 @@ async function setUp(t: TestContext) {
   process.env.BILLING_URL = await listen(t, provider);
   const url = `${await listen(t, app)}/orders/17/refund`;
   const headers = { "X-User": "alice", "Content-Type": "application/json", Connection: "close" };
-  const click = async () => (await fetch(url, { method: "POST", headers, body: '{"amount": "40.00"}' })).status;
+  const click = async (amount = "40.00") =>
+    (await fetch(url, { method: "POST", headers, body: JSON.stringify({ amount }) })).status;
   return { server: await startPawl(t), provider, click };
 }
 
@@ -74,6 +75,24 @@ test("a row that Pawl has lost isn't submitted again", async (t) => {
   assert.deepEqual(await readRecords(), ["flagged", null]);
   assert.equal(await click(), 409);
   assert.equal(await refund.status("refund-17-0", { user: "alice" }), undefined);
+});
+
+test("a rejected click can be replaced", async (t) => {
+  const { server, click } = await setUp(t);
+  assert.equal(await click("4000.00"), 422);
+  assert.deepEqual(await readRecords(), ["rejected", null]);
+  assert.equal(await click("40.00"), 202);
+  await server.approve("refund-17-0");
+  assert.deepEqual(await readRecords(), ["done", "40.00"]);
+});
+
+test("a request with another amount doesn't mark the order", async (t) => {
+  const { server, click } = await setUp(t);
+  await click("400.00");
+  db.exec("DELETE FROM refunds"); // as after a restore of the shop's database
+  await server.approve("refund-17-0");
+  assert.deepEqual([await click("40.00"), await click("40.00")], [409, 409]);
+  assert.deepEqual(await readRecords(), ["flagged", null]);
 });
 
 test("an old row isn't submitted", async (t) => {

@@ -57,7 +57,7 @@ async function requestRefund(response: Response, { user, order, amount }: Input,
   const row = saveClick(refundId(order, revision), order, amount, user);
   if (row.amount !== amount || row.user !== user) throw new Reused();
   const result = await updateRow(refund, row); // after an error, the loop continues with the row
-  if (!result) throw httpError(409, "this refund was requested before, and Pawl no longer has its status");
+  if (!result) throw httpError(409, "this refund was requested before, and an operator must check it");
   const { status, reason, decidedBy, link, value } = result;
   const record = typeof value === "string" ? { id: value } : value; // a webhook has only the ID
   const warning = result.duplicateSuspected ? result.text : undefined; // for example, the bank returned the refund

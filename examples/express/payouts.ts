@@ -4,9 +4,9 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import express, { type Request } from "express";
-import { type Call, NotAllowed, Pawl, type Review } from "pawl-client";
+import { type Call, NotAllowed, Pawl, Reused, type Review } from "pawl-client";
 import { z } from "zod";
-import { findRefund, postOnce, refundOutcome } from "./refunds.js";
+import { lookUp, postOnce, refundOutcome } from "./refunds.js";
 
 const Run = z.string().regex(/^\d{4}-\d\d$/);
 const Item = z.object({
@@ -26,7 +26,7 @@ const pawl = new Pawl();
 const payout = pawl.action("payout.create", {
   details: Details,
   perform: createPayout,
-  find: findRefund,
+  find: (call) => lookUp(call, "/payouts"),
   outcome: refundOutcome,
 });
 
@@ -35,15 +35,25 @@ const escapeHtml = (text: string) => text.replace(/[&<>"']/g, (character) => `&#
 
 const app = express();
 
-// Requests approval for each payout, and returns their statuses. It is safe to repeat.
+// Requests approval for each payout, and returns their statuses. A repeat also reopens expired requests.
 app.put("/payouts/:run", express.json(), async (request, response) => {
   const run = Run.parse(request.params.run);
-  const statuses = [];
-  for (const item of Item.array().parse(request.body)) {
-    const result = await payout.ask(`payout-${run}-${item.account}`, { run, ...item }, { user: userOf(request) });
-    statuses.push(result.status);
+  const items = Item.array().parse(request.body);
+  if (new Set(items.map((item) => item.account)).size < items.length) {
+    // They would share an ID, and so one payout.
+    return response.status(422).json({ detail: "a run can have only one payout for each account" });
   }
-  response.json(statuses);
+  const statuses = [];
+  for (const item of items) {
+    try {
+      const result = await payout.ask(`payout-${run}-${item.account}`, { run, ...item }, { user: userOf(request) });
+      statuses.push(result.status);
+    } catch (error) {
+      if (!(error instanceof Reused)) throw error;
+      return response.status(409).json({ detail: `${item.account} has another payout; no later item was requested` });
+    }
+  }
+  return response.json(statuses);
 });
 
 async function readRun(run: string, user: string): Promise<Review[]> {

@@ -2,13 +2,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "libsql";
-import { type Action, Invalid, type Result, Reused } from "pawl-client";
+import { type Action, Invalid, NotAllowed, type Result, Reused } from "pawl-client";
 import type { Details } from "./refunds.js";
 
 export const submitWithinMs = 7 * 24 * 3600_000; // it must be shorter than Pawl's retention period
 
 // A refund's status is "new" until Pawl has given it one, and "flagged" if an operator must check it.
+// It is "rejected" if Pawl saved no request. Another click then replaces the row, with another created_at.
 const isOpen = "status IN ('new', 'waiting', 'unknown')";
+const isUnfinished = "status NOT IN ('done', 'refused', 'flagged')";
 
 export const db = new Database(process.env.SHOP_DB ?? "shop.db");
 db.exec(`
@@ -28,6 +30,7 @@ type RefundAction = Action<Details, unknown>;
 export const saveClick = db.transaction((id: string, order: string, amount: string, user: string): Row => {
   const now = Date.now();
   db.prepare("INSERT INTO orders (id) VALUES (?) ON CONFLICT DO NOTHING").run(order); // a real shop has the order
+  db.prepare("DELETE FROM refunds WHERE id = ? AND status = 'rejected'").run(id);
   db.prepare(
     `INSERT INTO refunds (id, order_id, amount, user, created_at, check_at) VALUES (?, ?, ?, ?, ?, ?)
      ON CONFLICT DO NOTHING`,
@@ -35,41 +38,58 @@ export const saveClick = db.transaction((id: string, order: string, amount: stri
   return db.prepare("SELECT * FROM refunds WHERE id = ?").get(id) as Row;
 });
 
-/** Saves and returns the refund's state in Pawl. It returns undefined if Pawl no longer knows the refund. */
+/** Saves and returns the refund's state in Pawl. It returns undefined if an operator must check the refund. */
 export async function updateRow(refund: RefundAction, row: Row): Promise<Result | undefined> {
-  const result = await readOrSubmit(refund, row).catch((error) => {
-    if (error instanceof Invalid || error instanceof Reused) saveResult(row, undefined); // no retry can help
+  const { id, user } = row;
+  if (row.status === "flagged") return undefined;
+  let result: Result | undefined;
+  try {
+    result = await refund.status(id, { user }); // first, because ask resubmits an expired request
+    if (row.status === "new" && !isExpired(result)) result = await submit(refund, row, result);
+  } catch (error) {
+    if (error instanceof Reused) saveResult(row, undefined);
+    if (error instanceof Invalid && !result) saveRejection(row);
     throw error;
-  });
+  }
+  if (isExpired(result)) {
+    // The refund can have started at the last moment. Only a withdrawal rules that out.
+    const final = await refund.withdraw(id, { user, why: "expired" });
+    if (final.status !== "refused") result = final;
+  }
   saveResult(row, result);
   return result;
 }
 
-async function readOrSubmit(refund: RefundAction, row: Row): Promise<Result | undefined> {
-  const { id, user } = row;
-  let result = await refund.status(id, { user }); // first, because ask resubmits an expired request
+const isExpired = (result: Result | undefined) => result?.status === "refused" && result.reason === "expired";
+
+/** Requests the refund. If Pawl has its ID already, this throws Reused unless the details are the row's. */
+async function submit(refund: RefundAction, row: Row, current: Result | undefined): Promise<Result | undefined> {
   // After a purge or a restore, a refund that was paid has no status either.
-  if (!result && row.status === "new" && Date.now() - row.created_at < submitWithinMs) {
-    result = await refund.ask(id, { order: row.order_id, amount: row.amount, currency: "USD" }, { user });
+  if (!current && Date.now() - row.created_at >= submitWithinMs) return undefined;
+  const details = { order: row.order_id, amount: row.amount, currency: "USD" };
+  try {
+    return await refund.ask(row.id, details, { user: row.user });
+  } catch (error) {
+    // The token has just read the status, so the rules reject the request.
+    throw error instanceof NotAllowed ? new Invalid(error.message) : error;
   }
-  if (result?.status === "refused" && result.reason === "expired") {
-    // The refund can have started at the last moment. Only a withdrawal rules that out.
-    const final = await refund.withdraw(id, { user, why: "expired" });
-    return final.status === "refused" ? result : final;
-  }
-  return result;
 }
 
 const saveResult = db.transaction((row: Row, result: Result | undefined): void => {
   const status = result?.status ?? "flagged";
-  // Another process can have ended the row. Only the one that ends it updates the order.
-  const update = db.prepare(`UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND ${isOpen}`);
-  if (update.run(status, result?.reason ?? null, row.id).changes === 0) return;
+  // Another process can have ended or replaced the row. Only the one that ends it updates the order.
+  const update = `UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND created_at = ? AND ${isUnfinished}`;
+  if (db.prepare(update).run(status, result?.reason ?? null, row.id, row.created_at).changes === 0) return;
   if (status === "done") db.prepare("UPDATE orders SET refunded = ? WHERE id = ?").run(row.amount, row.order_id);
   if (status === "flagged") {
-    console.error("an operator must check %s at the provider, because Pawl has no status for it", row.id);
+    console.error("an operator must check %s at the provider, because Pawl has no status for its details", row.id);
   }
 });
+
+function saveRejection(row: Row): void {
+  const update = "UPDATE refunds SET status = 'rejected' WHERE id = ? AND created_at = ? AND status = 'new'";
+  db.prepare(update).run(row.id, row.created_at);
+}
 
 export async function updateDueRows(refund: RefundAction, now: number, signal?: AbortSignal): Promise<void> {
   const due = db.prepare(`SELECT * FROM refunds WHERE ${isOpen} AND check_at <= ? ORDER BY check_at`).all(now);

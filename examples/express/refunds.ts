@@ -21,8 +21,12 @@ export async function createRefund(call: Call, details: Details): Promise<Billin
   return JSON.parse(body);
 }
 
-export async function findRefund(call: Call): Promise<BillingRecord | undefined> {
-  const response = await fetch(`${process.env.BILLING_URL}/refunds/${call.key}`, { signal: call.signal });
+export function findRefund(call: Call): Promise<BillingRecord | undefined> {
+  return lookUp(call, "/refunds");
+}
+
+export async function lookUp(call: Call, path: string) {
+  const response = await fetch(`${process.env.BILLING_URL}${path}/${call.key}`, { signal: call.signal });
   const body = await response.text();
   if (response.status === 404) return undefined;
   if (!response.ok) throw new Error(`the billing provider returned ${response.status}`);

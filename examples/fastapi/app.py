@@ -71,7 +71,7 @@ async def request_refund(order: str, revision: int, amount: str, user: str) -> J
         raise Reused()
     result = await records.update_row(refund, row)  # after an error, the loop continues with the row
     if result is None:
-        raise HTTPException(409, "this refund was requested before, and Pawl no longer has its status")
+        raise HTTPException(409, "this refund was requested before, and an operator must check it")
     body = {
         "status": result.status,
         "reason": result.reason,

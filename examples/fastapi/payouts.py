@@ -1,6 +1,5 @@
 """A payout run that a lead approves on one page. See docs/guides/web-service.md."""
 
-import asyncio
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -9,21 +8,24 @@ from html import escape
 from typing import Annotated, Any
 from urllib.parse import parse_qs
 
-from fastapi import FastAPI, Header, Path, Request
+from fastapi import FastAPI, Header, HTTPException, Path, Request
 from fastapi.responses import HTMLResponse, PlainTextResponse
-from pawl_client import Call, NotAllowed, Pawl, Review
+from pawl_client import Call, NotAllowed, Pawl, Reused, Review
 from pydantic import BaseModel, Field
 
-from refunds import billing, find_refund, refund_outcome
+from refunds import billing, look_up, post_once, refund_outcome
 
 pawl = Pawl()
 
 
-@pawl.action("payout.create", find=find_refund, outcome=refund_outcome)
+async def find_payout(call: Call, **_: str) -> Any:
+    return await look_up(call, "/payouts")
+
+
+@pawl.action("payout.create", find=find_payout, outcome=refund_outcome)
 async def payout(call: Call, run: str, account: str, amount: str) -> Any:
-    details = {"run": run, "account": account, "amount": amount}
-    request = billing.post("/payouts", json=details, headers={"Idempotency-Key": call.key})
-    return (await asyncio.wait_for(request, call.timeout)).raise_for_status().json()
+    response = await post_once(call, "/payouts", {"run": run, "account": account, "amount": amount})
+    return response.raise_for_status().json()
 
 
 @asynccontextmanager
@@ -46,11 +48,16 @@ class Item(BaseModel):
 
 @app.put("/payouts/{run}")
 async def request_run(run: Run, items: list[Item], user: User) -> list[str]:
-    """Requests approval for each payout, and returns their statuses. It is safe to repeat."""
+    """Requests approval for each payout, and returns their statuses. A repeat also reopens expired requests."""
+    if len({item.account for item in items}) < len(items):  # they would share an ID, and so one payout
+        raise HTTPException(422, "a run can have only one payout for each account")
     statuses: list[str] = []
     for item in items:
         details = {"run": run, "account": item.account, "amount": item.amount}
-        result = await payout.ask_async(f"payout-{run}-{item.account}", details, user=user)
+        try:
+            result = await payout.ask_async(f"payout-{run}-{item.account}", details, user=user)
+        except Reused:
+            raise HTTPException(409, f"{item.account} has another payout; no later item was requested") from None
         statuses.append(result.status)
     return statuses
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import NamedTuple
 
-from pawl_client import Action, Invalid, Result, Reused
+from pawl_client import Action, Invalid, NotAllowed, Result, Reused
 
 from refunds import Details, Refund
 
@@ -18,7 +18,9 @@ log = logging.getLogger("shop")
 SUBMIT_WITHIN = 7 * 24 * 3600  # seconds; it must be shorter than Pawl's retention period
 
 # A refund's status is "new" until Pawl has given it one, and "flagged" if an operator must check it.
+# It is "rejected" if Pawl saved no request. Another click then replaces the row, with another created_at.
 IS_OPEN = "status IN ('new', 'waiting', 'unknown')"
+IS_UNFINISHED = "status NOT IN ('done', 'refused', 'flagged')"
 TABLES = f"""
 CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, refunded TEXT);
 CREATE TABLE IF NOT EXISTS refunds (
@@ -55,6 +57,7 @@ def save_click(id: str, order: str, amount: str, user: str) -> Row:
     now = time.time()
     with transaction() as db:
         db.execute("INSERT INTO orders (id) VALUES (?) ON CONFLICT DO NOTHING", [order])  # a real shop has the order
+        db.execute("DELETE FROM refunds WHERE id = ? AND status = 'rejected'", [id])
         db.execute(
             "INSERT INTO refunds (id, order_id, amount, user, created_at, check_at) VALUES (?, ?, ?, ?, ?, ?) "
             "ON CONFLICT DO NOTHING",
@@ -68,39 +71,60 @@ RefundResult = Result[Refund | None]
 
 
 async def update_row(refund: RefundAction, row: Row) -> RefundResult | None:
-    """Saves and returns the refund's state in Pawl. It returns None if Pawl no longer knows the refund."""
+    """Saves and returns the refund's state in Pawl. It returns None if an operator must check the refund."""
+    if row.status == "flagged":
+        return None
+    result = None
     try:
-        result = await read_or_submit(refund, row)
-    except (Invalid, Reused):  # no retry can help
+        result = await refund.status_async(row.id, user=row.user)  # first, because ask resubmits an expired request
+        if row.status == "new" and not is_expired(result):
+            result = await submit(refund, row, result)
+    except Reused:
         save_result(row, None)
         raise
+    except Invalid:
+        if result is None:
+            save_rejection(row)
+        raise
+    if is_expired(result):  # the refund can have started at the last moment, and only a withdrawal rules that out
+        final = await refund.withdraw_async(row.id, user=row.user, why="expired")
+        result = result if final.status == "refused" else final
     save_result(row, result)
     return result
 
 
-async def read_or_submit(refund: RefundAction, row: Row) -> RefundResult | None:
-    result = await refund.status_async(row.id, user=row.user)  # first, because ask resubmits an expired request
+def is_expired(result: RefundResult | None) -> bool:
+    return result is not None and (result.status, result.reason) == ("refused", "expired")
+
+
+async def submit(refund: RefundAction, row: Row, current: RefundResult | None) -> RefundResult | None:
+    """Requests the refund. If Pawl has its ID already, this raises Reused unless the details are the row's."""
     # After a purge or a restore, a refund that was paid has no status either.
-    if result is None and row.status == "new" and time.time() - row.created_at < SUBMIT_WITHIN:
-        details = Details(order=row.order, amount=row.amount, currency="USD")
-        result = await refund.ask_async(row.id, details, user=row.user)
-    if result and result.status == "refused" and result.reason == "expired":
-        # The refund can have started at the last moment. Only a withdrawal rules that out.
-        final = await refund.withdraw_async(row.id, user=row.user, why="expired")
-        return result if final.status == "refused" else final
-    return result
+    if current is None and time.time() - row.created_at >= SUBMIT_WITHIN:
+        return None
+    details = Details(order=row.order, amount=row.amount, currency="USD")
+    try:
+        return await refund.ask_async(row.id, details, user=row.user)
+    except NotAllowed as error:  # the token has just read the status, so the rules reject the request
+        raise Invalid(str(error)) from error
 
 
 def save_result(row: Row, result: RefundResult | None) -> None:
     status, reason = (result.status, result.reason) if result else ("flagged", None)
     with transaction() as db:
-        # Another process can have ended the row. Only the one that ends it updates the order.
-        update = f"UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND {IS_OPEN}"
-        changed = db.execute(update, [status, reason, row.id]).rowcount
+        # Another process can have ended or replaced the row. Only the one that ends it updates the order.
+        update = f"UPDATE refunds SET status = ?, reason = ? WHERE id = ? AND created_at = ? AND {IS_UNFINISHED}"
+        changed = db.execute(update, [status, reason, row.id, row.created_at]).rowcount
         if changed and status == "done":
             db.execute("UPDATE orders SET refunded = ? WHERE id = ?", [row.amount, row.order])
     if changed and status == "flagged":
-        log.error("an operator must check %s at the provider, because Pawl has no status for it", row.id)
+        log.error("an operator must check %s at the provider, because Pawl has no status for its details", row.id)
+
+
+def save_rejection(row: Row) -> None:
+    with transaction() as db:
+        update = "UPDATE refunds SET status = 'rejected' WHERE id = ? AND created_at = ? AND status = 'new'"
+        db.execute(update, [row.id, row.created_at])
 
 
 async def update_due_rows(refund: RefundAction, now: float) -> None:

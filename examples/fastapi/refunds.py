@@ -29,20 +29,27 @@ billing = httpx.AsyncClient(
 
 
 async def create_refund(call: Call, order: str, amount: str, currency: str) -> Any:
-    details = Details(order=order, amount=amount, currency=currency)
-    request = billing.post("/refunds", json=details, headers={"Idempotency-Key": call.key})
-    try:
-        response = await asyncio.wait_for(request, call.timeout)
-    except (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout) as error:
-        log.exception("error in %s", call.request_id)  # on_error doesn't receive NotSent
-        raise NotSent("couldn't connect to the billing provider") from error
+    response = await post_once(call, "/refunds", Details(order=order, amount=amount, currency=currency))
     if response.status_code == 402:  # this provider's only error that guarantees that nothing happened
         raise Refused("the billing provider declined the refund")
     return response.raise_for_status().json()  # any other error leaves the outcome unknown
 
 
 async def find_refund(call: Call, **_: str) -> Any:
-    response = await asyncio.wait_for(billing.get(f"/refunds/{call.key}"), call.timeout)
+    return await look_up(call, "/refunds")
+
+
+async def post_once(call: Call, path: str, details: object) -> httpx.Response:
+    request = billing.post(path, json=details, headers={"Idempotency-Key": call.key})
+    try:
+        return await asyncio.wait_for(request, call.timeout)
+    except (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout) as error:
+        log.exception("error in %s", call.request_id)  # on_error doesn't receive NotSent
+        raise NotSent("couldn't connect to the billing provider") from error
+
+
+async def look_up(call: Call, path: str) -> Any:
+    response = await asyncio.wait_for(billing.get(f"{path}/{call.key}"), call.timeout)
     if response.status_code == 404:
         return None
     return response.raise_for_status().json()

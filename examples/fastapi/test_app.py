@@ -26,9 +26,9 @@ class RefundTest(IsolatedAsyncioTestCase):
         self.addCleanup(patch.stopall)
         records.create_tables()
 
-    async def click(self) -> int:
+    async def click(self, amount: str = "40.00") -> int:
         async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop") as client:
-            response = await client.post("/orders/17/refund", json={"amount": "40.00"}, headers={"X-User": "alice"})
+            response = await client.post("/orders/17/refund", json={"amount": amount}, headers={"X-User": "alice"})
         return response.status_code
 
     async def read_records(self) -> Any:
@@ -66,6 +66,23 @@ class RefundTest(IsolatedAsyncioTestCase):
             self.assertEqual(await self.read_records(), ("flagged", None))
             self.assertEqual(await self.click(), 409)
             self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
+
+    async def test_rejected_click_can_be_replaced(self) -> None:
+        async with TemporaryServer(pawl, approvals=[{**RULES[0], "up_to": "500.00 USD"}]) as server:
+            self.assertEqual(await self.click("4000.00"), 422)
+            self.assertEqual(await self.read_records(), ("rejected", None))
+            self.assertEqual(await self.click("40.00"), 202)
+            await server.approve_async("refund-17-0")
+            self.assertEqual(await self.read_records(), ("done", "40.00"))
+
+    async def test_request_with_another_amount_does_not_mark_the_order(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            await self.click("400.00")
+            with records.transaction() as db:  # as after a restore of the shop's database
+                db.execute("DELETE FROM refunds")
+            await server.approve_async("refund-17-0")
+            self.assertEqual([await self.click("40.00"), await self.click("40.00")], [409, 409])
+            self.assertEqual(await self.read_records(), ("flagged", None))
 
     async def test_old_row_is_not_submitted(self) -> None:
         records.save_click("refund-17-0", "17", "40.00", "alice")

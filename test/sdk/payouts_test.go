@@ -27,6 +27,8 @@ func (r *harness) testPayoutRun(t *testing.T, e example) {
 	}
 	s.want(s.sendWith(http.MethodPut, "alice", route, "["+strings.Join(items, ",")+"]"), `200  \[("waiting",?)+\]$`)
 	s.want(s.sendWith(http.MethodPut, "alice", "/payouts/2027-01", "["+items[0]+"]"), "200")
+	s.want(s.sendWith(http.MethodPut, "alice", "/payouts/2027-02", "["+items[0]+","+items[0]+"]"), "422")
+	s.want(s.sendWith(http.MethodPut, "alice", route, `[{"account": "A-0", "amount": "9999.00"}]`), "409")
 	s.want(s.sendWith(http.MethodGet, "alice", route, ""), "200 .*>0 payouts")
 
 	page := s.sendWith(http.MethodGet, "bob", route, "")
