@@ -28,6 +28,9 @@ type userClaims struct {
 	OtherGroups bool     `json:",omitempty"` // the user has groups that Groups omits
 	Unverified  bool     `json:",omitempty"` // Principal is an unverified email address
 	Until       int64    // the ID token's expiry, after which the identity provider must authenticate the user again
+
+	// EmailUsable is false if Email is unverified. Version 1.2 doesn't record that, so its cookies must count as false.
+	EmailUsable bool `json:",omitempty"`
 }
 
 const maxDisplayNameBytes = 100
@@ -46,6 +49,7 @@ func newUserClaims(credential service.Credential, expiry time.Time, givesRole fu
 	}
 	if len(credential.Email) <= rules.MaxID { // approvals ignore a longer name
 		p.Email = credential.Email
+		p.EmailUsable = credential.Email != "" && !credential.EmailUnverified
 	}
 	if len(credential.Username) <= rules.MaxID {
 		p.Username = credential.Username
@@ -88,6 +92,7 @@ func (p *identityProvider) rebuildCredential(user userClaims) (service.Credentia
 	c.Subject = user.Subject
 	c.DisplayName = user.DisplayName
 	c.Email = user.Email
+	c.EmailUnverified = user.Email != "" && !user.EmailUsable
 	c.Username = user.Username
 	c.Unverified = user.Unverified
 	c.SignsPeopleIn = true
@@ -124,6 +129,9 @@ func (p *identityProvider) addUserInfo(
 	user.Caller.Scopes = merged.Caller.Scopes
 	user.Unverified = user.Unverified || merged.Unverified
 	user.Email = cmp.Or(user.Email, merged.Email)
+	if strings.EqualFold(user.Email, merged.Email) { // the endpoint can describe another address than the ID token
+		user.EmailUnverified = user.EmailUnverified || merged.EmailUnverified
+	}
 	user.Username = cmp.Or(user.Username, merged.Username)
 	if t.claims["name"] == nil {
 		user.DisplayName = cmp.Or(merged.DisplayName, user.DisplayName)

@@ -119,6 +119,11 @@ func (v *pageContext) MissingAddressDomain() string {
 	return ""
 }
 
+// HasOnlyUnverifiedAddress reports whether the user needs an email address to approve, and theirs isn't verified.
+func (v *pageContext) HasOnlyUnverifiedAddress() bool {
+	return v.credential.EmailUnverified && v.session.People().LacksAddress(driver.Caller(v.credential.Caller), "")
+}
+
 // submitDecision records an approval or a denial, and redirects to the next request in the user's inbox.
 //
 // The form's "seen" field has the operation ID, a dot, and a hash of what the approver reviewed. It must refer to the

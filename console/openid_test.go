@@ -209,10 +209,40 @@ func TestApproverWithoutAddressLearnsWhy(t *testing.T) { // [Q17]
 	withBothCookies(t, func(s *site, p *provider) {
 		s.ask("alice", "ticket", credit(), "")
 		must.Succeed(s, s.desk.SetPeople(approvals.People{Domain: "example.com"}))
-		p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "your email address at example.com")
+		p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "your email address at example.com",
+			"a reserved address at example.com.")
 		p.idToken["email"] = "bob@example.com"
 		p.signIn().client.get("requests/{ticket}").wantText(200, "Approve this")
+		for _, unverified := range []any{false, "false"} {
+			p.idToken["email_verified"] = unverified
+			p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "Verify it", "your entry")
+		}
 	})
+}
+
+func TestUserInfoVerifiesOnlyItsOwnAddress(t *testing.T) { // [Q17]
+	s := newSite(t)
+	s.ask("alice", "ticket", credit(), "")
+	must.Succeed(s, s.desk.SetPeople(approvals.People{Domain: "example.com"}))
+	p := s.withProvider(cookieSecret)
+	p.options.UserInfo = true
+	p.reloadConsole()
+	const bob, other = "bob@example.com", "other@example.com"
+	for _, c := range []struct {
+		token, info claims
+		want        string
+	}{
+		{token: claims{"email_verified": true}, info: claims{"email": bob, "email_verified": false}, want: "Verify it"},
+		{token: claims{"email": bob}, info: claims{"email": bob, "email_verified": false}, want: "Verify it"},
+		{token: claims{"email": bob, "email_verified": false}, info: claims{"email": other}, want: "Verify it"},
+		{token: claims{"email": bob}, info: claims{"email": other, "email_verified": false}, want: "Approve this"},
+		{token: claims{}, info: claims{"email": bob}, want: "Approve this"},
+	} {
+		p.idToken["email"], p.idToken["email_verified"] = c.token["email"], c.token["email_verified"]
+		c.info["sub"] = "bob"
+		p.userInfo = func(w http.ResponseWriter) { reply(w, c.info) }
+		p.signIn().client.get("requests/{ticket}").wantText(200, c.want)
+	}
 }
 
 func TestUnreadableKeysAreLoggedWithTheirCause(t *testing.T) {

@@ -261,7 +261,8 @@ func (p IdentityProvider) Credential(verified map[string]any) (service.Credentia
 	result.Subject, _ = c["sub"].(string)
 	result.DisplayName, _ = c["name"].(string)
 	result.Username, _ = c["preferred_username"].(string)
-	result.Email, _ = c["email"].(string) // [Q3] it can only block an approval, so it needs no verification
+	result.Email, _ = c["email"].(string) // [Q3] even an unverified address can block an approval
+	result.EmailUnverified = c.isUnverifiedEmail(result.Email)
 	result.Groups = c.stringValues(p.Scopes)
 	result.Unverified = c.isUnverifiedEmail(result.Caller.Principal) ||
 		slices.ContainsFunc(result.Groups, c.isUnverifiedEmail)

@@ -59,6 +59,8 @@ type Credential struct {
 	DisplayName   string
 	Email         string
 	Username      string
+
+	EmailUnverified bool
 }
 
 // Gates holds the store, the gates, and the approvals API that all of a server's sessions share.

@@ -73,6 +73,7 @@ func (s *Session) describeUser(caller driver.Caller, named *api.Caller) desk.Use
 	}
 	if named == nil || !cred.SignsPeopleIn { // naming another caller must not hide the token's own user [Q3]
 		user.Email = cred.Email
+		user.EmailUnverified = cred.EmailUnverified
 		user.Username = cred.Username
 	}
 	return user

@@ -34,6 +34,8 @@ type User struct {
 	Email       string
 	Username    string
 
+	EmailUnverified bool // Email can block an approval, but can't be the address that the people list's domain requires
+
 	AuditsOwnTenant bool // IsAuditor covers only the user's own tenant; other tenants in the limits are for deciding
 	ListedTenants   bool // the operator restricted the credential to a list of tenants, so it can't invent one
 }

@@ -252,17 +252,43 @@ func (p *People) isSameUser(a, b userNames) bool {
 	return slices.ContainsFunc(p.listEntriesOf(a), func(key listKey) bool { return slices.Contains(others, key) })
 }
 
-// isLinkedUser is like isSameUser, but also compares email addresses and usernames. Those don't prove identity, so use
-// it only to block an approval.
+// isLinkedUser is like isSameUser, but also compares extra names: email addresses, usernames, and the addresses inside
+// other names. Those don't prove identity, so use it only to block an approval.
 func (p *People) isLinkedUser(a, b userNames) bool {
-	for _, x := range []userNames{a, {name: a.email}, {name: a.username}} {
-		for _, y := range []userNames{b, {name: b.email}, {name: b.username}} {
-			if p.isSameUser(x, y) {
-				return true
-			}
+	namesOfA, tagsOfA := p.withExtraNames(a)
+	namesOfB, tagsOfB := p.withExtraNames(b)
+	// Two tags aren't compared, because a whole team can use one: alice+shop and bob+shop are different users.
+	return p.hasSameUser(slices.Concat(namesOfA, tagsOfA), namesOfB) || p.hasSameUser(namesOfA, tagsOfB)
+}
+
+// withExtraNames returns u and its extra names. tags has those that follow a plus sign in another name.
+func (p *People) withExtraNames(u userNames) (names, tags []userNames) {
+	names = []userNames{u, {name: u.email}, {name: u.username}}
+	if p.domain == "" {
+		return names, nil
+	}
+	known := []string{u.name, u.subject, u.listedName, u.email, u.username}
+	for _, name := range slices.Clone(known) {
+		for _, person := range p.byName[spelling.Fold(name)] {
+			known = append(known, person.names()...)
 		}
 	}
-	return false
+	for _, name := range known {
+		address, tag := p.findInnerAddress(name)
+		if address != "" {
+			names = append(names, userNames{name: address})
+		}
+		if tag != "" {
+			tags = append(tags, userNames{name: tag})
+		}
+	}
+	return names, tags
+}
+
+func (p *People) hasSameUser(a, b []userNames) bool {
+	return slices.ContainsFunc(a, func(x userNames) bool {
+		return slices.ContainsFunc(b, func(y userNames) bool { return p.isSameUser(x, y) })
+	})
 }
 
 // listEntriesOf returns the list entries, in any tenant, that have the user's name or subject as an alias.

@@ -13,7 +13,12 @@ import (
 // Pawl can't tell whether two unrelated names belong to one user. A team that declares its email domain has both sides
 // of an approval named in a form that Pawl can compare [Q17].
 
-var domainName = regexp.MustCompile(`^[\pL\pN-]+(\.[\pL\pN-]+)*$`)
+var (
+	domainName = regexp.MustCompile(`^[\pL\pN-]+(\.[\pL\pN-]+)*$`)
+
+	// finalMailbox omits characters that RFC 5322 allows, but that identity providers put in front of an address.
+	finalMailbox = regexp.MustCompile(`[\pL\pM\pN._'+-]+$`)
+)
 
 // WithDomain returns a copy of p that has the domain of the users' email addresses, or none for "". It returns
 // ErrMisconfigured if domain isn't a domain name.
@@ -31,14 +36,31 @@ func (p *People) WithDomain(domain string) (*People, error) {
 // Domain returns the domain of the users' email addresses, or "".
 func (p *People) Domain() string { return p.domain }
 
-// isAtDomain reports whether name is a plain email address at the domain. A subdomain is another domain.
+// isAtDomain reports whether name has the syntax of an email address at the domain. A subdomain is another domain.
 func (p *People) isAtDomain(name string) bool {
 	parsed, err := mail.ParseAddress(name)
 	return err == nil && parsed.Address == name && strings.HasSuffix(strings.ToLower(name), "@"+p.domain)
 }
 
+// findInnerAddress returns the address at the domain with which a name ends, such as alice@example.com in Auth0's
+// google-apps|alice@example.com. If that address has a plus sign, tag is the address after the last one. [Q3]
+func (p *People) findInnerAddress(name string) (address, tag string) {
+	at := strings.LastIndex(name, "@")
+	if at < 0 || strings.ToLower(name[at+1:]) != p.domain {
+		return "", ""
+	}
+	mailbox := finalMailbox.FindString(name[:at])
+	if mailbox == "" {
+		return "", ""
+	}
+	if plus := strings.LastIndex(mailbox, "+"); plus >= 0 {
+		tag = mailbox[plus+1:] + name[at:]
+	}
+	return mailbox + name[at:], tag
+}
+
 // LacksAddress reports whether the list has a domain, and an approver has no address there: not as the principal, not
-// as the email address of their sign-in, and not in their entry.
+// as the email address of their sign-in, and not in their entry. Pass "" for an email address that isn't verified.
 func (p *People) LacksAddress(c driver.Caller, email string) bool {
 	names := []string{c.Principal, email}
 	if person := p.Find(c); person != nil {
@@ -66,11 +88,20 @@ func (p *People) checkKnownApprover(user User, r rule) error {
 	if user.Holder != user.Principal { // the address is that of the application that names the user
 		email = ""
 	}
-	if r.requesterCanApprove() || !p.LacksAddress(user.Caller, email) {
+	switch {
+	case r.requesterCanApprove() || !p.LacksAddress(user.Caller, ""):
 		return nil
+	case p.LacksAddress(user.Caller, email):
+		return errRefused("own",
+			"Pawl knows no address of %q at %s, so it can't rule out self-approval; "+
+				"have the identity provider send the email claim, or add the address to this user's entry in people; "+
+				"for a user from another domain, reserve an unused address at %[2]s, and add that to the entry",
+			user.Principal, p.domain)
+	case user.EmailUnverified: // the user may have made it up
+		return errRefused("own",
+			"the email address of %q isn't verified, so Pawl can't rule out self-approval; "+
+				"verify it at the identity provider and sign in again, or add it to this user's entry in people",
+			user.Principal)
 	}
-	return errRefused("own",
-		"Pawl knows no address of %q at %s, so it can't rule out self-approval; "+
-			"have the identity provider send the email claim, or add the address to this user's entry in people",
-		user.Principal, p.domain)
+	return nil
 }

@@ -224,7 +224,8 @@ func (c Config) missingAddressWarnings(people *desk.People) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%d of the entries in people, such as %q, have no address at %s, so those users "+
-		"might approve their own requests; add each address to other_names, or correct people_domain",
+		"might approve their own requests, or be unable to approve; under other_names, add each employee's address, "+
+		"and a reserved address at %[3]s for a user from another domain, or correct people_domain",
 		len(names), names[0], people.Domain())}
 }
 
