@@ -12,10 +12,10 @@
 // Another service, written in any language, can also issue grants. Pass it to [NewVerifier] as an [Issuer]. In Go, that
 // service signs with [Keys.Sign] and publishes [Keys.PublicSet].
 //
-// The token is a signed JWT. Its header has alg (EdDSA, Ed25519, ES256, PS256, or RS256), typ (pawl-grant+jwt), and kid
-// (the key ID; optional if the issuer has only one key). Pawl ignores x5t and x5t#S256, and rejects other headers.
-// Only the following claims are allowed, because an unknown claim could restrict the grant in a way that Pawl doesn't
-// enforce:
+// The token is a signed JWT. Its header has alg (EdDSA, Ed25519, ES256, PS256, or RS256), typ (pawl-grant+jwt or
+// application/pawl-grant+jwt), and kid (the key ID; optional if the issuer has only one key). Pawl ignores x5t and
+// x5t#S256, and rejects other headers. Only the following claims are allowed, because an unknown claim could restrict
+// the grant in a way that Pawl doesn't enforce:
 //
 //	iss                the issuer's name, as in Issuer.Name
 //	aud                the name (realm) of the only store that may accept the grant

@@ -161,6 +161,7 @@ func TestCase_CB10_OtherSpellings(t *testing.T) {
 	claims := goodClaims().with(nil)
 	for name, token := range map[string]string{
 		"order of the header":        forge("key-1", `{ "typ":"pawl-grant+jwt", "kid":"key-1", "alg":"EdDSA" }`, claims),
+		"typ as a media type":        forge("key-1", goodHeader().with(jsonFields{"typ": "application/" + tokenType}), claims),
 		"order of the claims":        forge("key-1", goodHeader().with(nil), ` {"sub":"alice", `+strings.Replace(claims[1:], `"sub":"alice",`, "", 1)),
 		"escapes":                    forge("key-1", goodHeader().with(nil), strings.Replace(claims, `"jti":"t`, `"\u006ati":"\u0074`, 1)),
 		"the audience in a list":     tokenWith(jsonFields{"aud": []string{realm}}),

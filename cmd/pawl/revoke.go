@@ -34,7 +34,7 @@ func (c *revokeCommand) Run(ctx context.Context) error {
 	if c.SignedGrant != "" {
 		token, claims, err := readSignedGrant(c.SignedGrant)
 		if err != nil {
-			return err
+			return fmt.Errorf("nothing was revoked: %w", err)
 		}
 		if c.Tenant != "" && c.Tenant != claims.For.Tenant {
 			return driver.Errorf(driver.ErrInvalid, "the signed grant is for another tenant; omit --tenant")

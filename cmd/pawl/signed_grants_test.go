@@ -3,7 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -226,6 +228,26 @@ func TestRevokeAGrantThatWasSignedAgain(t *testing.T) {
 	s.want(0, "operator", revoke, `"g-2" of the issuer "finance"`)
 	if _, err := s.execute(original); err != nil {
 		t.Errorf("after revoking another ID and another issuer's grant: %v", err)
+	}
+}
+
+// Microsoft's library adds nbf with the current time when it signs a grant's claims again.
+func TestRevocationWithALaterNotBeforeSaysWhatToDo(t *testing.T) {
+	s := startGrantServer(t)
+	parts := strings.Split(string(s.sign(s.support, "g-1", "250.00")), ".")
+	claims := must.Value(base64.RawURLEncoding.DecodeString(parts[1]))
+	parts[1] = base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"nbf":%d,%s`, s.issuedAt.Unix()+60, claims[1:]))
+	token := strings.Join(parts, ".")
+	const consequence, advice = "nothing was revoked", "omit nbf or set it to iat"
+	s.write("grant.jwt", token)
+	s.want(driver.ExitCode(pawl.ErrInvalid), "operator", "revoke --reason mistake --signed-grant grant.jwt",
+		consequence, advice)
+
+	operator := must.Value(client.Open(s.url, "the-bearer-token-of-operator", &client.Options{Passive: true}))
+	defer func() { must.Succeed(t, operator.Close()) }()
+	err := operator.Revoke(t.Context(), pawl.Token(token), pawl.Revocation{Reason: "mistake"})
+	if !errors.Is(err, pawl.ErrInvalid) || !regexp.MustCompile(consequence+".*"+advice).MatchString(err.Error()) {
+		t.Errorf("over HTTP: got %v", err)
 	}
 }
 

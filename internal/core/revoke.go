@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -26,7 +27,7 @@ func (g *Gate) Revoke(ctx context.Context, u Under, by, reason string) error {
 	var err error
 	if u.Type == UnderToken {
 		if signed, err = g.verifyForRevocation(ctx, u.Name); err != nil {
-			return err
+			return fmt.Errorf("nothing was revoked: %w", err)
 		}
 		u = Under{Type: UnderGrant, Tenant: signed.For.Tenant, Name: signed.ID}
 	}

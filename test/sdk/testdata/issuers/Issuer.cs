@@ -37,3 +37,9 @@ var grant = new SecurityTokenDescriptor
 };
 Console.WriteLine(new JsonWebTokenHandler().CreateToken(grant));
 Console.WriteLine(new JwtSecurityTokenHandler().CreateEncodedJwt(grant));
+
+// To revoke a grant, sign its logged claims again. Without NotBefore, the library sets nbf to the current time.
+grant.IssuedAt = DateTime.UtcNow.AddMinutes(-5);
+grant.NotBefore = grant.IssuedAt;
+Console.WriteLine(new JsonWebTokenHandler().CreateToken(grant));
+Console.WriteLine(new JwtSecurityTokenHandler().CreateEncodedJwt(grant));
