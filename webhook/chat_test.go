@@ -466,6 +466,10 @@ func TestChat_LogsOnlyKnownErrorCodes(t *testing.T) { // [S2]
 		{http.StatusBadRequest, "invalid_payload: hush"}:   "status 400\"",
 		{http.StatusBadRequest, `{"error":"hush"}`}:        "status 400\"",
 		{http.StatusNotFound, "Couldn't find the channel"}: "status 404\"",
+
+		teamsError(400, "WorkflowTriggerIsNotEnabled"):    "status 400 (WorkflowTriggerIsNotEnabled)\"",
+		teamsError(401, "DirectApiAuthorizationRequired"): "status 401 (DirectApiAuthorizationRequired)\"",
+		teamsError(400, "hush"):                           "status 400\"",
 	} {
 		withChatFixture(t, func(m *chatFixture) {
 			m.channel.fail(&f)

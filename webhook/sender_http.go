@@ -193,7 +193,7 @@ func (s *Sender) post(ctx context.Context, to endpoint, id string, body []byte) 
 		return deliveryResult{problem: describeTransportError(err)}
 	}
 	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status is enough if the body is truncated
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 8<<10)) // the status is enough if the body is truncated
 	if response.StatusCode >= 200 && response.StatusCode <= 299 {
 		return deliveryResult{}
 	}
@@ -202,7 +202,7 @@ func (s *Sender) post(ctx context.Context, to endpoint, id string, body []byte) 
 		retryAfter: httpclient.RetryAfter(response.Header),
 		gone:       response.StatusCode == http.StatusGone,
 	}
-	if code := slackErrorCode(text); s.chat && code != "" {
+	if code := chatErrorCode(text); s.chat && code != "" {
 		result.problem += " (" + code + ")"
 	}
 	if result.gone {
@@ -211,23 +211,27 @@ func (s *Sender) post(ctx context.Context, to endpoint, id string, body []byte) 
 	return result
 }
 
-// slackErrorCode returns the known Slack error code in a response body, or "". Any other text could quote the message
-// or the URL, so it must not reach the log [S2]. The codes are from these pages:
+// chatErrorCode returns the known error code in a chat's response body, or "". Any other text could quote the message
+// or the URL, so it must not reach the log [S2]. Slack's codes are from these pages:
 //
 //	https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks#handling_errors
 //	https://docs.slack.dev/changelog/2016-05-17-changes-to-errors-for-incoming-webhooks
 //
 // The exception is rate_limited, a chat.postMessage error that a webhook's 429 response carries in a JSON object.
-func slackErrorCode(body []byte) string {
+func chatErrorCode(body []byte) string {
 	documented := []string{
 		"action_prohibited", "channel_is_archived", "channel_not_found", "invalid_payload", "invalid_token",
 		"no_active_hooks", "no_service", "no_service_id", "no_team", "no_text", "posting_to_general_channel_denied",
 		"rate_limited", "rollup_error", "team_disabled", "too_many_attachments", "user_not_found",
+		"DirectApiAuthorizationRequired", "WorkflowNotFound", "WorkflowTriggerIsNotEnabled", // Microsoft Teams
 	}
 	code := string(bytes.TrimSpace(body))
-	var object struct{ Error string }
-	if json.Unmarshal(body, &object) == nil {
-		code = object.Error
+	var slack struct{ Error string }
+	var teams struct{ Error struct{ Code string } }
+	if json.Unmarshal(body, &slack) == nil {
+		code = slack.Error
+	} else if json.Unmarshal(body, &teams) == nil {
+		code = teams.Error.Code
 	}
 	if !slices.Contains(documented, code) {
 		return ""
