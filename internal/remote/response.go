@@ -29,6 +29,8 @@ type response struct {
 	retryAfter time.Duration        // zero without a Retry-After header
 	elapsed    func() time.Duration // since before the request was sent [O5]
 	uncertain  bool                 // this attempt or an earlier one failed, but may have taken effect
+
+	tokenFileErr error // why the request had the last token instead of the file's
 }
 
 // object is a JSON object whose values aren't decoded yet.
@@ -160,6 +162,10 @@ func (r response) error(server, requestID string) error {
 	case name == "internal error":
 		return driver.Errorf("", "the server %s has an internal error; search its log for the request %s",
 			server, requestID)
+	case r.status == http.StatusUnauthorized && r.tokenFileErr != nil:
+		const text = "the server %s doesn't accept the last bearer token, " +
+			"and the file in PAWL_TOKEN_FILE can't be used: %v"
+		return rules.Refused(rules.ReasonUnauthorized, text, server, r.tokenFileErr)
 	case r.status == http.StatusUnauthorized:
 		const text = "the server %s doesn't accept the bearer token; check that it is complete and hasn't expired"
 		return rules.Refused(rules.ReasonUnauthorized, text, server)

@@ -2,6 +2,8 @@ package remote
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,12 +30,30 @@ func TestTokenFileKeepsTheLastToken(t *testing.T) {
 		{text: "first", want: "first"}, {text: "second\r\n", want: "second"}, {text: "", want: "second"},
 	} {
 		write(step.text)
-		if got := c.currentToken(); got != step.want {
+		if got, _ := c.currentToken(); got != step.want {
 			t.Errorf("with %q in the file, the token is %q", step.text, got)
 		}
 	}
 	must.Succeed(t, os.Remove(path))
-	if got := c.currentToken(); got != "second" {
+	if got, _ := c.currentToken(); got != "second" {
 		t.Errorf("without the file, the token is %q", got)
+	}
+}
+
+func TestRejectedTokenNamesAnUnusableFile(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	path := filepath.Join(t.TempDir(), "token")
+	must.Succeed(t, os.WriteFile(path, []byte("first"), 0o600))
+	c := must.Value(NewWithTokenFile(server.URL, path))
+	for text, isUnusable := range map[string]bool{"Bearer hush": true, "": true, "hush": false} {
+		must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
+		_, err := c.Review(t.Context(), "refund-17", nil)
+		if !errors.Is(err, driver.ErrRefused) || strings.Contains(err.Error(), "hush") ||
+			strings.Contains(err.Error(), "PAWL_TOKEN_FILE") != isUnusable {
+			t.Errorf("with %q in the file: got %v", text, err)
+		}
 	}
 }

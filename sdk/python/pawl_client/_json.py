@@ -207,6 +207,13 @@ def decode_result(text: str) -> Any:
         return text
 
 
+def format_like_javascript(number: float) -> str:
+    """Returns a number as the TypeScript package records it, such as 0.00005 or 1e-7. A whole float keeps its ".0"."""
+    if 1e-6 <= abs(number) < 1:
+        return format(Decimal(repr(number)), "f")
+    return repr(number).replace("e-0", "e-")
+
+
 def sanitize_reason(reason: str) -> str:
     """Replaces forbidden characters and truncates the reason, so that the server accepts it."""
     return _FORBIDDEN_CHARACTERS.sub("\ufffd", reason).encode()[:MAX_REASON_BYTES].decode(errors="ignore")

@@ -103,8 +103,7 @@ function fromStatus(operation: Operation): Result {
     const text = operation.result || Buffer.from(operation.result_base64 ?? "", "base64").toString();
     const decoded = decodeResult(text);
     // A webhook or an operator records a bare ID, such as 1e5 or one with more digits than a number holds.
-    // Python records a whole float as 250.0.
-    const isChanged = typeof decoded === "number" && text !== `${decoded}` && text !== `${decoded}.0`;
+    const isChanged = typeof decoded === "number" && text !== `${decoded}` && !isPythonFloat(text, decoded);
     const value = isChanged ? text : decoded;
     return { status: "done", text: text ? `Done: ${text}` : "Done.", value, operationId };
   }
@@ -158,6 +157,14 @@ export function waiting(reason: Reason, why: string, operationId?: string): Resu
 
 function unknown(reason: Reason, state: string, operationId: string): Result {
   return { status: "unknown", reason, text: `${state} Ask again with the same ID, never with a new one.`, operationId };
+}
+
+/** Reports whether text is a number as Python records it, such as 250.0 or 5e-05. */
+function isPythonFloat(text: string, value: number): boolean {
+  const size = Math.abs(value);
+  const hasExponent = (size > 0 && size < 1e-4) || size >= 1e16;
+  if (hasExponent && text === value.toExponential().replace(/e-(\d)$/, "e-0$1")) return true;
+  return text === (Object.is(value, -0) ? "-0.0" : `${value}.0`);
 }
 
 /** Parses a recorded result. Text that isn't JSON is returned as a string. */

@@ -124,6 +124,12 @@ test("a bare ID keeps every character", () => {
     assert.equal(String(read(text)), text);
   }
   assert.deepEqual([read("42"), read("250.0")], [42, 250]);
+  for (const text of ["5e-05", "0.00005", "-1.5e-07", "1e-7", "1e-10", "1e+16", "1.5e+21", "-0.0", "0.0001"]) {
+    assert.equal(read(text), JSON.parse(text)); // as either package records it
+  }
+  for (const text of ["5e-5", "5e-005", "0.000050", "0.0000001", "1e+5", "1861234567890123520", "1700000000.123400"]) {
+    assert.equal(read(text), text);
+  }
 });
 
 test("the requester learns of an unclear amount", async (t) => {

@@ -25,10 +25,17 @@ async function check() {
     writeFileSync(file, content);
     await assert.rejects(status(register(new Pawl())), Misconfigured);
   }
+  writeFileSync(file, `\ufeff${good}`, "utf16le");
+  await assert.rejects(status(register(new Pawl())), /Misconfigured.*UTF-16/);
+  process.env.PAWL_TOKEN_FILE = "/dev/zero"; // it has no size, and never ends
+  await assert.rejects(status(register(new Pawl())), Misconfigured);
+  process.env.PAWL_TOKEN_FILE = file;
 
   const job = register(new Pawl());
   writeFileSync(file, "a-token-that-has-expired");
   await assert.rejects(status(job), NotAllowed);
+  writeFileSync(file, `Bearer ${good}`);
+  await assert.rejects(status(job), /NotAllowed.*PAWL_TOKEN_FILE must contain one token/);
   await status(register(new Pawl({ token: good })));
   process.env.PAWL_TOKEN = good;
   await status(register(new Pawl()));

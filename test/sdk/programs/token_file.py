@@ -36,10 +36,14 @@ def check() -> None:
     for text in ("", "two tokens", "x" * 2**21):
         file.write_text(text)
         expect.assertRaises(Misconfigured, status, register(Pawl()))
+    file.write_text(good, "utf-16")
+    expect.assertRaisesRegex(Misconfigured, "UTF-16", status, register(Pawl()))
 
     job = register(Pawl())
     file.write_text("a-token-that-has-expired")
-    expect.assertRaises(NotAllowed, status, job)
+    expect.assertRaisesRegex(NotAllowed, "hasn't expired", status, job)
+    file.write_text("Bearer " + good)
+    expect.assertRaisesRegex(NotAllowed, "PAWL_TOKEN_FILE must contain one token", status, job)
     status(register(Pawl(token=good)))
     os.environ["PAWL_TOKEN"] = good
     status(register(Pawl()))
