@@ -20,12 +20,15 @@ linters:
         - {pattern: '^time\.(Now|Since|Until)$', msg: "decisions use the store's clock"}
         - {pattern: '^(fmt\.(Print|Fprint).*|os\.Std(out|err)\.Write.*|tabwriter\.NewWriter)$', msg: package display escapes output}
         - {pattern: '^(pawl|core|approvals|desk)\.New$', msg: an access.Policy applies the whole configuration}
+        - {pattern: '^(os\.ReadFile|tls\.LoadX509KeyPair)$', msg: package secret limits a configured file's size}
   exclusions:
     presets: [std-error-handling]
     rules:
       - {path: '_test\.go$|test/', linters: [gochecknoinits, gochecknoglobals, forbidigo, funlen]}
       - {text: package display, path-except: '^cmd/pawl/[^/]+$'}
       - {text: access.Policy, path-except: '^cmd/pawl/(internal/server/)?[^/]+$'}
+      # These read only files that the system, the build, or the program itself has written.
+      - {text: package secret, path: '^(cmd/pawl/internal/(program|demo)|examples|internal/(bench|testkit)|sdk/pack)/'}
       # These files measure durations, check the age of tokens and keys, or are a store's clock.
       - {text: "store's clock", path: '^(cmd|jwtauth|telemetry|webhook|internal/(bench|creditdemo|wait|httpclient|keyset))/'}
       - {text: "store's clock", path: '^(console/seal|jwtgrant/keyfile|memstore/store|sqlitestore/(purge|writer))\.go'}

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/secret"
 )
 
 const (
@@ -118,7 +119,7 @@ func hashStartupFiles(c config.Config) map[string]fileHash {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		if data, err := os.ReadFile(path); err == nil {
+		if data, err := secret.ReadText(path); err == nil {
 			hashes[key] = sha256.Sum256(data)
 		}
 	}

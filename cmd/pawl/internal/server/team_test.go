@@ -54,12 +54,27 @@ func (m team) serve(c config.Config, do func(*process)) {
 	}))
 }
 
+// groupHasRole is an edit that lets unlisted users approve.
+var groupHasRole = []string{"people:\n", "roles: {lead: [approvers]}\npeople:\n"}
+
+// idPrefixes precede an address in the user IDs of Auth0, Entra ID, and AWS.
+var idPrefixes = []string{"google-apps|", "samlp|okta|", "live.com#", "ROLE/"}
+
+func (m team) tokenWith(c claims) string {
+	c["iss"], c["groups"] = "https://login.example.com", []string{"approvers"}
+	return m.sign(c)
+}
+
 func (m team) tokenOf(name, email string) string {
-	c := claims{"iss": "https://login.example.com", "sub": "SUB-OF-" + name, "groups": []string{"approvers"}}
+	c := claims{"sub": "SUB-OF-" + name}
 	if email != "" {
 		c["email"] = email
 	}
-	return m.sign(c)
+	return m.tokenWith(c)
+}
+
+func (m team) unverifiedTokenOf(name, email string) string {
+	return m.tokenWith(claims{"sub": "SUB-OF-" + name, "email": email, "email_verified": false})
 }
 
 func requestRefund(p *process, id, requester string) *httptest.ResponseRecorder {
@@ -69,27 +84,38 @@ func requestRefund(p *process, id, requester string) *httptest.ResponseRecorder 
 
 func TestTeamNeverApprovesItsOwnRequests(t *testing.T) { // [Q17]
 	m := newTeam(t)
-	m.serve(m.config(), func(p *process) {
+	m.serve(m.config(groupHasRole...), func(p *process) {
 		requests := 0
 		request := func(requester string) (id string, w *httptest.ResponseRecorder) {
 			requests++
 			id = fmt.Sprint("t-", requests)
 			return id, requestRefund(p, id, requester)
 		}
-		for name, isAccepted := range map[string]bool{
+		isAccepted := map[string]bool{
 			"alice@example.com": true, "Alice@Example.COM": true, "SUB-OF-ALICE": true,
 			"asmith": false, "1187": false, "Alice": false, "Alice Smith": false, "alice@example.org": false,
 			"alice@mail.example.com": false, "alice@notexample.com": false, "Alice <alice@example.com>": false,
-			"mailto:alice@example.com": false, "@example.com": false,
-		} {
-			for _, email := range []string{"", "alice@example.com", "alice@example.org"} {
-				id, w := request(name)
-				namesRemedies := regexp.MustCompile(`other_names.*at example.com`).MatchString(w.Body.String())
-				if isAccepted != (w.Code == http.StatusAccepted) || !isAccepted && !namesRemedies {
-					t.Errorf("the request of %q got %d %s", name, w.Code, w.Body)
-				}
-				if r := approve(p, m.tokenOf("ALICE", email), id); r.Status == rules.RequestApproved {
-					t.Errorf("with the address %q, Alice approved the request of %q", email, name)
+			"mailto:alice@example.com": false, "@example.com": false, "shop+alice@example.com": true,
+		}
+		// Alice is listed under her sub. Her other tokens have only the role, from a group.
+		tokens := []string{m.tokenOf("ALICE", ""), m.unverifiedTokenOf("UNLISTED", "made-up@example.com")}
+		for _, email := range []string{"alice@example.com", "alice@example.org"} {
+			tokens = append(tokens, m.tokenOf("ALICE", email), m.tokenOf("UNLISTED", email),
+				m.unverifiedTokenOf("ALICE", email), m.unverifiedTokenOf("UNLISTED", email))
+		}
+		for _, prefix := range idPrefixes {
+			isAccepted[prefix+"Alice@example.com"] = true
+			tokens = append(tokens, m.tokenWith(claims{"sub": prefix + "alice@example.com"}))
+		}
+		for name, isAccepted := range isAccepted {
+			id, w := request(name)
+			namesRemedies := regexp.MustCompile(`other_names.*at example.com`).MatchString(w.Body.String())
+			if isAccepted != (w.Code == http.StatusAccepted) || !isAccepted && !namesRemedies {
+				t.Errorf("the request of %q got %d %s", name, w.Code, w.Body)
+			}
+			for i, token := range tokens {
+				if r := approve(p, token, id); r.Status == rules.RequestApproved {
+					t.Fatalf("with token %d, Alice approved the request of %q", i, name)
 				}
 			}
 		}
@@ -100,6 +126,60 @@ func TestTeamNeverApprovesItsOwnRequests(t *testing.T) { // [Q17]
 			}
 		}
 	})
+}
+
+func TestColleaguesApproveEachOtherUnderAnyFormOfAddress(t *testing.T) { // [Q17]
+	m := newTeam(t)
+	forms := []string{"%s", "%s+shop", "zoë.%s", "o'%s", "%s_2", "mary-%s", "google-apps|%s+shop"}
+	for _, prefix := range idPrefixes {
+		forms = append(forms, prefix+"%s")
+	}
+	m.serve(m.config(groupHasRole...), func(p *process) {
+		for i, form := range forms {
+			id, dana := fmt.Sprint("t-", i), fmt.Sprintf(form+"@example.com", "dana")
+			requestRefund(p, id, dana)
+			if r := approve(p, m.tokenWith(claims{"sub": "other|" + dana}), id); r.Status == rules.RequestApproved {
+				t.Errorf("%s approved her own request", dana)
+			}
+			erin := m.tokenWith(claims{"sub": fmt.Sprintf(form+"@example.com", "erin")})
+			if r := approve(p, erin, id); r.Status != rules.RequestApproved {
+				t.Errorf("a colleague can't approve the request of %s: %s", dana, r.Note)
+			}
+		}
+	})
+}
+
+func TestAddressInsideAListedNameLinksItsOwner(t *testing.T) { // [Q3]
+	m := newTeam(t)
+	const entry = "people:\n  dsmith: {other_names: ['google-apps|dana@example.com']}\n"
+	m.serve(m.config("people:\n", "roles: {lead: [approvers]}\n"+entry), func(p *process) {
+		requestRefund(p, "t-1", "dsmith")
+		shown := reviewIn(get(p.handler, "/v1/approvals/t-1", m.tokenOf("DANA", "dana@example.com")))
+		if fmt.Sprint(shown.Can) != "[deny]" {
+			t.Errorf("Dana can %v her own request", shown.Can)
+		}
+	})
+}
+
+func TestApproverWithoutUsableAddressLearnsTheRemedy(t *testing.T) { // [Q17]
+	m := newTeam(t)
+	for _, c := range []struct{ token, entry, wantNote string }{
+		{token: m.tokenOf("GINA", "gina@partner.example"), wantNote: "another domain, reserve an unused address"},
+		{token: m.tokenOf("GINA", "gina@partner.example"), entry: "guest-gina@example.com"},
+		{token: m.unverifiedTokenOf("GINA", "gina@example.com"), wantNote: "verify it .*, or add it to .* entry"},
+		{token: m.unverifiedTokenOf("GINA", "gina@example.com"), entry: "gina@example.com"},
+		{token: m.tokenOf("GINA", "gina@example.com")},
+	} {
+		entry := fmt.Sprintf("people:\n  gina: {other_names: [SUB-OF-GINA, %s], roles: [lead]}\n", c.entry)
+		m.serve(m.config("people:\n", entry), func(p *process) {
+			requestRefund(p, "t-1", "dana@example.com")
+			note := reviewIn(get(p.handler, "/v1/approvals/t-1", c.token)).Note
+			isApproved := approve(p, c.token, "t-1").Status == rules.RequestApproved
+			if isApproved != (c.wantNote == "") || !regexp.MustCompile(c.wantNote).MatchString(note) {
+				t.Errorf("with %q in the entry: approved is %v, and the note %q", c.entry, isApproved, note)
+			}
+		})
+	}
 }
 
 func TestApproverWithoutAddressCanOnlyDeny(t *testing.T) { // [Q17]
@@ -208,5 +288,17 @@ func TestRestartWarnsOfRemovedApprover(t *testing.T) {
 			})
 			return nil
 		}))
+	}
+}
+
+func TestOversizedURLFileIsNotRead(t *testing.T) {
+	var c config.Config
+	c.Notify.URLFile = filepath.Join(t.TempDir(), "chat.url")
+	must.Succeed(t, os.WriteFile(c.Notify.URLFile, nil, 0o600))
+	for size, want := range map[int64]int{100: 1, 32 << 20: 0} {
+		must.Succeed(t, os.Truncate(c.Notify.URLFile, size))
+		if got := len(hashStartupFiles(c)); got != want {
+			t.Errorf("with %d bytes, %d files were hashed", size, got)
+		}
 	}
 }
