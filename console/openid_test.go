@@ -215,7 +215,7 @@ func TestApproverWithoutAddressLearnsWhy(t *testing.T) { // [Q17]
 		p.signIn().client.get("requests/{ticket}").wantText(200, "Approve this")
 		for _, unverified := range []any{false, "false"} {
 			p.idToken["email_verified"] = unverified
-			p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "Verify it", "your entry")
+			p.signIn().client.get("requests/{ticket}").wantText(200, "!Approve this", "verify it", "your entry")
 		}
 	})
 }
@@ -232,9 +232,9 @@ func TestUserInfoVerifiesOnlyItsOwnAddress(t *testing.T) { // [Q17]
 		token, info claims
 		want        string
 	}{
-		{token: claims{"email_verified": true}, info: claims{"email": bob, "email_verified": false}, want: "Verify it"},
-		{token: claims{"email": bob}, info: claims{"email": bob, "email_verified": false}, want: "Verify it"},
-		{token: claims{"email": bob, "email_verified": false}, info: claims{"email": other}, want: "Verify it"},
+		{token: claims{"email_verified": true}, info: claims{"email": bob, "email_verified": false}, want: "verify it"},
+		{token: claims{"email": bob}, info: claims{"email": bob, "email_verified": false}, want: "verify it"},
+		{token: claims{"email": bob, "email_verified": false}, info: claims{"email": other}, want: "verify it"},
 		{token: claims{"email": bob}, info: claims{"email": other, "email_verified": false}, want: "Approve this"},
 		{token: claims{}, info: claims{"email": bob}, want: "Approve this"},
 	} {

@@ -43,6 +43,8 @@ type People struct {
 	// aliases has the list entries that each name belongs to, by spelling.Fold of the name. Unlike byName, it grants
 	// nothing, so it can also hold the names of an earlier list.
 	aliases map[string][]listKey
+	// aliasNames has all names of those entries, by the same key.
+	aliasNames map[string][]string
 }
 
 // listKey identifies an entry across versions of the list.
@@ -57,6 +59,7 @@ func NewPeople(list []ListedUser, groups map[string][]string) (*People, error) {
 		displayNames: map[string][]*ListedUser{},
 		rolesByGroup: map[string][]string{},
 		aliases:      map[string][]listKey{},
+		aliasNames:   map[string][]string{},
 	}
 	for _, person := range list {
 		if err := p.add(person); err != nil {
@@ -92,6 +95,7 @@ func (p *People) add(person ListedUser) error {
 		}
 		p.byName[key] = append(p.byName[key], &person)
 		p.aliases[key] = append(p.aliases[key], listKey{tenant: person.Tenant, name: person.Name})
+		p.aliasNames[key] = append(p.aliasNames[key], person.names()...)
 	}
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(person.Roles))) {
 		p.byRole[role] = append(p.byRole[role], &person)
@@ -107,16 +111,23 @@ func (p *People) add(person ListedUser) error {
 func (p *People) WithAliasesOf(previous *People) *People {
 	merged := *p
 	merged.domain = cmp.Or(p.domain, previous.domain)
-	merged.aliases = map[string][]listKey{}
-	maps.Copy(merged.aliases, p.aliases)
-	for name, keys := range previous.aliases {
-		for _, key := range keys {
-			if !slices.Contains(merged.aliases[name], key) {
-				merged.aliases[name] = append(slices.Clone(merged.aliases[name]), key)
+	merged.aliases = mergeLists(p.aliases, previous.aliases)
+	merged.aliasNames = mergeLists(p.aliasNames, previous.aliasNames)
+	return &merged
+}
+
+// mergeLists returns the union of the lists under each key. It changes neither map.
+func mergeLists[T comparable](a, b map[string][]T) map[string][]T {
+	merged := map[string][]T{}
+	maps.Copy(merged, a)
+	for key, values := range b {
+		for _, value := range values {
+			if !slices.Contains(merged[key], value) {
+				merged[key] = append(slices.Clone(merged[key]), value)
 			}
 		}
 	}
-	return &merged
+	return merged
 }
 
 func (l *ListedUser) names() []string { return append([]string{l.Name}, l.OtherNames...) }
@@ -269,9 +280,7 @@ func (p *People) withExtraNames(u userNames) (names, tags []userNames) {
 	}
 	known := []string{u.name, u.subject, u.listedName, u.email, u.username}
 	for _, name := range slices.Clone(known) {
-		for _, person := range p.byName[spelling.Fold(name)] {
-			known = append(known, person.names()...)
-		}
+		known = append(known, p.aliasNames[spelling.Fold(name)]...)
 	}
 	for _, name := range known {
 		address, tag := p.findInnerAddress(name)

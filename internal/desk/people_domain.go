@@ -17,7 +17,7 @@ var (
 	domainName = regexp.MustCompile(`^[\pL\pN-]+(\.[\pL\pN-]+)*$`)
 
 	// finalMailbox omits characters that RFC 5322 allows, but that identity providers put in front of an address.
-	finalMailbox = regexp.MustCompile(`[\pL\pM\pN._'+-]+$`)
+	finalMailbox = regexp.MustCompile(`[\pL\pM\pN._'’+-]+$`)
 )
 
 // WithDomain returns a copy of p that has the domain of the users' email addresses, or none for "". It returns

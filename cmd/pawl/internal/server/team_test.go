@@ -130,7 +130,7 @@ func TestTeamNeverApprovesItsOwnRequests(t *testing.T) { // [Q17]
 
 func TestColleaguesApproveEachOtherUnderAnyFormOfAddress(t *testing.T) { // [Q17]
 	m := newTeam(t)
-	forms := []string{"%s", "%s+shop", "zoë.%s", "o'%s", "%s_2", "mary-%s", "google-apps|%s+shop"}
+	forms := []string{"%s", "%s+shop", "zoë.%s", "o'%s", "%s.o’brien", "%s_2", "mary-%s", "google-apps|%s+shop"}
 	for _, prefix := range idPrefixes {
 		forms = append(forms, prefix+"%s")
 	}
@@ -154,10 +154,15 @@ func TestAddressInsideAListedNameLinksItsOwner(t *testing.T) { // [Q3]
 	const entry = "people:\n  dsmith: {other_names: ['google-apps|dana@example.com']}\n"
 	m.serve(m.config("people:\n", "roles: {lead: [approvers]}\n"+entry), func(p *process) {
 		requestRefund(p, "t-1", "dsmith")
-		shown := reviewIn(get(p.handler, "/v1/approvals/t-1", m.tokenOf("DANA", "dana@example.com")))
-		if fmt.Sprint(shown.Can) != "[deny]" {
-			t.Errorf("Dana can %v her own request", shown.Can)
+		check := func(when string) {
+			shown := reviewIn(get(p.handler, "/v1/approvals/t-1", m.tokenOf("DANA", "dana@example.com")))
+			if fmt.Sprint(shown.Can) != "[deny]" {
+				t.Errorf("%s, Dana can %v her own request", when, shown.Can)
+			}
 		}
+		check("at first")
+		m.failReload(p, strings.NewReplacer(entry, "people:\n", "support-app.token", "missing.token").Replace)
+		check("after a failed reload without her entry")
 	})
 }
 
