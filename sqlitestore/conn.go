@@ -148,6 +148,28 @@ func (f connector) beginWrite(ctx context.Context, c *conn) error {
 	})
 }
 
+// inSnapshot calls read in a read transaction on c. It can call read again, because the first statement can find the
+// file locked.
+func (f connector) inSnapshot(ctx context.Context, c *conn, read func() error) error {
+	return f.retryWhileBusy(ctx, func() error {
+		if _, err := c.exec(context.Background(), "BEGIN"); err != nil {
+			return err
+		}
+		err := read()
+		_, rollbackErr := c.exec(context.Background(), "ROLLBACK")
+		return errors.Join(err, rollbackErr)
+	})
+}
+
+// checkWritable returns an error if the file or its write-ahead log is read-only, which SQLite detects only on a write.
+// It changes nothing, and never waits: SQLite tries the write lock only after it has found the files writable.
+func (c *conn) checkWritable(ctx context.Context) error {
+	if _, err := c.exec(ctx, "DELETE FROM pawl_meta WHERE false"); !isBusy(err) {
+		return err
+	}
+	return nil
+}
+
 // engineConn lists the methods of the SQLite driver's connection that the store and database/sql use.
 type engineConn interface {
 	sqldriver.Conn

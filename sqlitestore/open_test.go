@@ -339,3 +339,23 @@ func TestBadTimingsMatchBothClasses(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A burst of commands would starve each other, and any running application, if each needed the lock to start.
+func TestOpeningNeitherWaitsForTheLockNorCommits(t *testing.T) {
+	path := newPath(t)
+	running := openStore(t, path, nil, hooks{})
+	openAndInspect := func(*txn) error {
+		_, inspectErr := Inspect(t.Context(), path)
+		s, err := Open(t.Context(), path, &Options{MustExist: true})
+		if err == nil {
+			err = s.Close()
+		}
+		return errors.Join(inspectErr, err)
+	}
+	before := must.Value(os.Stat(path + "-wal")).Size()
+	must.Succeed(t, openAndInspect(nil))
+	if grown := must.Value(os.Stat(path+"-wal")).Size() - before; grown != 0 {
+		t.Errorf("opening the store wrote %d bytes", grown)
+	}
+	must.Succeed(t, running.run(t.Context(), "", openAndInspect)) // it holds the lock throughout
+}

@@ -2,7 +2,6 @@ package sqlitestore
 
 import (
 	"context"
-	"errors"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -41,15 +40,7 @@ func (s *Store) runInSnapshot(ctx context.Context, f func(*txn) error) error {
 		if err := s.writer.opener.checkFilesUnmoved(rawConn); err != nil {
 			return err
 		}
-		// Retrying f is safe, because only the first statement can find the file locked.
-		return s.writer.opener.retryWhileBusy(ctx, func() error {
-			if _, err := rawConn.exec(context.Background(), "BEGIN"); err != nil {
-				return err
-			}
-			err := rawConn.runJobs(ctx, s.writer.hooks, f)
-			_, rollbackErr := rawConn.exec(context.Background(), "ROLLBACK")
-			return errors.Join(err, rollbackErr)
-		})
+		return s.writer.opener.inSnapshot(ctx, rawConn, func() error { return rawConn.runJobs(ctx, s.writer.hooks, f) })
 	})
 }
 

@@ -96,14 +96,30 @@ func (a Address) inspect(ctx context.Context) (facts driver.Facts, err error) {
 // With opens an existing store, calls do, and closes the store. It fails if Inspect finds a problem. It never creates a
 // store, because a typo would then select an empty one with no record of earlier actions.
 func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
-	facts, err := a.inspect(rules.WithoutCounts(ctx))
-	if err != nil {
+	if a.URL != "" {
+		if err := a.checkUsable(ctx); err != nil {
+			return err
+		}
+		return a.Open(ctx, do)
+	}
+	// Opening an SQLite store finds the same problems, so only a failure needs the inspection, which explains more.
+	opened := false
+	err := a.Open(ctx, func(s driver.Store) error {
+		opened = true
+		return do(s)
+	})
+	if opened {
 		return err
 	}
-	if len(facts.Problems) > 0 {
-		return driver.Errorf(driver.ErrMisconfigured, "the store can't be used: %s", strings.Join(facts.Problems, "; "))
+	return cmp.Or(a.checkUsable(ctx), err)
+}
+
+func (a Address) checkUsable(ctx context.Context) error {
+	facts, err := a.inspect(rules.WithoutCounts(ctx))
+	if err == nil && len(facts.Problems) > 0 {
+		err = driver.Errorf(driver.ErrMisconfigured, "the store can't be used: %s", strings.Join(facts.Problems, "; "))
 	}
-	return a.Open(ctx, do)
+	return err
 }
 
 // Open is like With, but skips the inspection, for a caller that has already done it.
