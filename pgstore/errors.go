@@ -75,7 +75,8 @@ func classifyError(err error, outageClass driver.Class) error {
 			Text:   "the wait for a standby was canceled, so a failover can lose the request; retry it",
 		}
 	case findServerChange(err) != nil:
-		return &driver.Error{Class: outageClass, Text: findServerChange(err).Error() + restartAdvice, Cause: err}
+		text := findServerChange(err).Error() + restartAdvice
+		return &driver.Error{Class: outageClass, Reason: rules.ReasonNeedsRestart, Text: text, Cause: err}
 	case errors.Is(err, errStatementLost):
 		return &driver.Error{
 			Class: outageClass,
@@ -107,7 +108,7 @@ func classifyError(err error, outageClass driver.Class) error {
 }
 
 // classifyAcquireError is like classifyError for a failure to get a connection. It adds the reason "overloaded"
-// or "unreachable", from which the caller knows that nothing was sent.
+// or "unreachable", from which the caller knows that nothing was sent. It keeps the reason "needs_restart".
 func classifyAcquireError(err error, outageClass driver.Class) error {
 	reason := rules.ReasonUnreachable
 	// Compare with ==. The pool wraps the errors of a connection attempt, so a bare context error means that no
@@ -116,7 +117,7 @@ func classifyAcquireError(err error, outageClass driver.Class) error {
 		reason = rules.ReasonOverloaded
 	}
 	err = classifyError(err, outageClass)
-	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == outageClass {
+	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == outageClass && e.Reason != rules.ReasonNeedsRestart {
 		return &driver.Error{Class: outageClass, Reason: reason, Text: e.Text, Cause: e.Cause}
 	}
 	return err

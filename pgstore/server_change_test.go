@@ -64,10 +64,16 @@ func wantRestartNeeded(t *testing.T, s *Store, a *address, why string) {
 	t.Helper()
 	wantRejected(t, s, keyedOp(s), driver.ErrNotConfirmed, why, "restart")
 	wantError(t, perform(t.Context(), s, keyedOp(s), execFunc("SELECT")), driver.ErrNotConfirmed, why, "restart")
-	_, err := s.Find(t.Context(), keyedOp(s).ID)
-	wantError(t, err, driver.ErrUnavailable, why, "restart")
-	_, err = s.Check(t.Context())
-	wantError(t, err, driver.ErrUnavailable, why, "restart")
+	_, findErr := s.Find(t.Context(), keyedOp(s).ID)
+	wantError(t, findErr, driver.ErrUnavailable, why, "restart")
+	_, checkErr := s.Check(t.Context())
+	wantError(t, checkErr, driver.ErrUnavailable, why, "restart")
+	_, _, admitErr := s.Admit(t.Context(), keyedOp(s))
+	for _, err := range []error{findErr, checkErr, admitErr, perform(t.Context(), s, keyedOp(s), execFunc("SELECT"))} {
+		if driver.ReasonOf(err) != "needs_restart" {
+			t.Errorf("%v has the reason %q", err, driver.ReasonOf(err))
+		}
+	}
 	a.wantLogged(t, "restart this instance", 1)
 }
 

@@ -68,17 +68,21 @@ func (c *mcpCommand) Run(ctx context.Context) error {
 	if c.isUnset() && !c.NoDesktop && os.Getenv("PAWL_NO_DESKTOP") == "" {
 		defer startDesktopNotifier(&o)()
 	}
-	return c.connect(ctx, &o, func(b toolcall.Backend) error {
+	return c.connect(ctx, &o, func(b toolcall.Backend, s driver.Store) error {
 		holder, err := toolcall.New(ctx, b, o)
 		if err != nil {
 			return err
 		}
 		ctx, stop := cancelOnSignal(ctx)
 		defer stop()
-		if c.Listen == "" {
+		listen := func(ctx context.Context) error { return c.listen(ctx, holder, target) }
+		switch {
+		case c.Listen == "":
 			return mcpproxy.Serve(ctx, holder, target, os.Stdin, os.Stdout)
+		case s == nil:
+			return listen(ctx)
 		}
-		return c.listen(ctx, holder, target)
+		return server.UntilRestartNeeded(ctx, s, listen)
 	})
 }
 
@@ -200,10 +204,12 @@ func (c *mcpCommand) buildOptions(t mcpproxy.Target) toolcall.Options {
 }
 
 // connect calls do with the selected server or store. On a store without a configuration file, it sets o.Kind so that
-// the built-in approval rule applies.
-func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(toolcall.Backend) error) error {
+// the built-in approval rule applies. For a server, do gets no store.
+func (c *mcpCommand) connect(
+	ctx context.Context, o *toolcall.Options, do func(toolcall.Backend, driver.Store) error,
+) error {
 	if server, err := c.serverURL(); server != "" || err != nil {
-		return c.withBackend(ctx, func(b backend) error { return do(b) })
+		return c.withBackend(ctx, func(b backend) error { return do(b, nil) })
 	}
 	open, err := c.storeOpener()
 	if err != nil {
@@ -234,7 +240,7 @@ func (c *mcpCommand) connect(ctx context.Context, o *toolcall.Options, do func(t
 		if err != nil {
 			return err
 		}
-		return do(b)
+		return do(b, s)
 	})
 }
 

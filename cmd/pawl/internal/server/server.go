@@ -63,7 +63,8 @@ type process struct {
 }
 
 // Run serves until ctx is done, and then shuts down gracefully. load must read the configuration file at path. Run
-// calls it at startup, and again for each signal from hangups.
+// calls it at startup, and again for each signal from hangups. If the store needs a restart, Run shuts down in the same
+// way, and returns the store's error.
 func Run(
 	ctx context.Context, path string, load func() (config.Config, error), hangups <-chan os.Signal, version string,
 ) (err error) {
@@ -80,7 +81,9 @@ func Run(
 	defer endTraces()
 	ready := func(url string) error { slog.Info("pawl: ready", "url", url, "version", version); return nil }
 	return store.With(ctx, func(s driver.Store) error {
-		return p.assemble(ctx, s, func() error { return p.serve(ctx, "listen", ready) })
+		return p.assemble(ctx, s, func() error {
+			return UntilRestartNeeded(ctx, s, func(ctx context.Context) error { return p.serve(ctx, "listen", ready) })
+		})
 	})
 }
 
