@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -113,10 +112,4 @@ func TestTeams_LongestMessagesFitTheSizeLimit(t *testing.T) {
 			m.wantPosts(time.Minute, "asks for approval")
 		})
 	}
-}
-
-// teamsError is a workflow's error response. Its message must never be shown.
-func teamsError(status int, code string) failure {
-	message := strings.Repeat("hush ", 300)
-	return failure{status: status, body: fmt.Sprintf(`{"error": {"code": %q, "message": %q}}`, code, message)}
 }
