@@ -108,7 +108,8 @@ func classifyError(err error, outageClass driver.Class) error {
 }
 
 // classifyAcquireError is like classifyError for a failure to get a connection. It adds the reason "overloaded"
-// or "unreachable", from which the caller knows that nothing was sent. It keeps the reason "needs_restart".
+// or "unreachable", from which the caller knows that nothing was sent. It keeps "needs_restart", which also
+// means that.
 func classifyAcquireError(err error, outageClass driver.Class) error {
 	reason := rules.ReasonUnreachable
 	// Compare with ==. The pool wraps the errors of a connection attempt, so a bare context error means that no
@@ -117,7 +118,8 @@ func classifyAcquireError(err error, outageClass driver.Class) error {
 		reason = rules.ReasonOverloaded
 	}
 	err = classifyError(err, outageClass)
-	if e, ok := errors.AsType[*driver.Error](err); ok && e.Class == outageClass && e.Reason != rules.ReasonNeedsRestart {
+	e, ok := errors.AsType[*driver.Error](err)
+	if ok && e.Class == outageClass && e.Reason != rules.ReasonNeedsRestart {
 		return &driver.Error{Class: outageClass, Reason: reason, Text: e.Text, Cause: e.Cause}
 	}
 	return err

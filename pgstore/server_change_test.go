@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
@@ -70,7 +71,7 @@ func wantRestartNeeded(t *testing.T, s *Store, a *address, why string) {
 	wantError(t, checkErr, driver.ErrUnavailable, why, "restart")
 	_, _, admitErr := s.Admit(t.Context(), keyedOp(s))
 	for _, err := range []error{findErr, checkErr, admitErr, perform(t.Context(), s, keyedOp(s), execFunc("SELECT"))} {
-		if driver.ReasonOf(err) != "needs_restart" {
+		if driver.ReasonOf(err) != "needs_restart" || rules.MayHaveWritten(err) {
 			t.Errorf("%v has the reason %q", err, driver.ReasonOf(err))
 		}
 	}

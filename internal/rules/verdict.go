@@ -62,7 +62,7 @@ func IsSetupError(err error) bool {
 // false for nil.
 func MayHaveWritten(err error) bool {
 	switch driver.ReasonOf(err) {
-	case ReasonOverloaded, ReasonUnreachable, ReasonClosed:
+	case ReasonOverloaded, ReasonUnreachable, ReasonClosed, ReasonNeedsRestart:
 		return false
 	}
 	isInternal := err != nil && driver.ClassOf(err) == ""
