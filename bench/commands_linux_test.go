@@ -56,7 +56,9 @@ func runBurst(b *testing.B, binary string, commands int, total *burstCounts) {
 	}
 	running.Go(func() { _ = onOneCore("sh", "-c", "while :; do :; done").Run() }) // stop kills it
 	running.Go(func() {
-		perform := func(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, error) { return pawl.Succeeded(""), nil }
+		perform := func(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, error) {
+			return pawl.Succeeded(""), nil
+		}
 		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
 			total.actions++
 			r := pawl.Request{Under: pawl.Key(keyOf(total.actions)), Caller: bench.Alice(), Intent: bench.NewCredit()}

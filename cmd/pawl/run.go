@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/remote"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -102,7 +103,7 @@ func (c *runCommand) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		response, err := worker.Admit(ctx, b, request)
+		response, err := admitDespiteBurst(ctx, b, request)
 		if rules.IsProvisional(err) && driver.ReasonOf(err) == rules.ReasonSessionChanged {
 			response.Operation, err = b.Status(ctx, request) // a new session may only read the operation [M5, Q19]
 			err = rules.KeepUncertain(err)                   // [C2]
@@ -257,4 +258,19 @@ func (c *runCommand) leaseEnd(ctx context.Context, b backend, op pawl.Operation)
 // callerFlags returns the flags that name this run's caller in a suggested command.
 func (c *runCommand) callerFlags() string {
 	return formatFlag("for", c.For) + formatFlag("tenant", c.Tenant)
+}
+
+// admitDespiteBurst is like worker.Admit, but retries for a while if the store is overloaded, as SQLite is by a burst
+// of commands. A server's client retries on its own.
+func admitDespiteBurst(ctx context.Context, admitter worker.Admitter, r api.Request) (api.Task, error) {
+	const retryFor = 10 * time.Second
+	_, isServer := admitter.(*remote.Client)
+	backoff := wait.Backoff{First: 100 * time.Millisecond, Longest: time.Second, Jitter: true}
+	for waited := wait.Start(); ; {
+		task, err := worker.Admit(ctx, admitter, r)
+		if isServer || driver.ReasonOf(err) != rules.ReasonOverloaded || waited.Elapsed() >= retryFor ||
+			!backoff.Sleep(ctx, nil) {
+			return task, err
+		}
+	}
 }

@@ -108,7 +108,7 @@ func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
 		opened = true
 		return do(s)
 	})
-	if opened {
+	if opened || rules.IsTemporary(err) { // during a migration, the inspection would report what is still missing
 		return err
 	}
 	return cmp.Or(a.checkUsable(ctx), err)
