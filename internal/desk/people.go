@@ -282,7 +282,8 @@ func (p *People) withExtraNames(u userNames) (names, tags []userNames) {
 	for _, name := range slices.Clone(known) {
 		known = append(known, p.aliasNames[spelling.Fold(name)]...)
 	}
-	for _, name := range known {
+	slices.Sort(known) // several names usually lead to one entry, and the caller compares every pair
+	for _, name := range slices.Compact(known) {
 		address, tag := p.findInnerAddress(name)
 		if address != "" {
 			names = append(names, userNames{name: address})
