@@ -35,7 +35,7 @@ const escapeHtml = (text: string) => text.replace(/[&<>"']/g, (character) => `&#
 
 const app = express();
 
-// Requests approval for each payout, and returns their statuses. A repeat also reopens expired requests.
+// Requests approval for each payout, and returns their statuses. A retry also reopens expired requests.
 app.put("/payouts/:run", express.json(), async (request, response) => {
   const run = Run.parse(request.params.run);
   const items = Item.array().parse(request.body);

@@ -48,7 +48,7 @@ class Item(BaseModel):
 
 @app.put("/payouts/{run}")
 async def request_run(run: Run, items: list[Item], user: User) -> list[str]:
-    """Requests approval for each payout, and returns their statuses. A repeat also reopens expired requests."""
+    """Requests approval for each payout, and returns their statuses. A retry also reopens expired requests."""
     if len({item.account for item in items}) < len(items):  # they would share an ID, and so one payout
         raise HTTPException(422, "a run can have only one payout for each account")
     statuses: list[str] = []

@@ -13,10 +13,11 @@ import (
 // readTarget reads the records under the request's operation ID, and remembers the store's time for foundStalled.
 func (x *execution) readTarget(ctx context.Context) (driver.Known, error) {
 	found, err := x.gate.find(ctx, x.target.ID)
-	if err == nil {
-		x.readAt.Store(new(found.Now))
+	if err != nil {
+		return found, err
 	}
-	return found, err
+	x.readAt.Store(new(found.Now))
+	return found, nil
 }
 
 // foundStalled reports whether op was stalled when this request read it.

@@ -187,7 +187,9 @@ func (f *endingFixture) checkGo(e ending) {
 		if op.ID == "" { // Run would end an expired request
 			continue
 		}
-		if history, _, _ := admin.History(f.Context(), f.store, op.ID); history.Stalled != op.Stalled {
+		history, _, err := admin.History(f.Context(), f.store, op.ID)
+		must.Succeed(f, err)
+		if history.Stalled != op.Stalled {
 			f.Errorf("the history has Stalled %t", history.Stalled)
 		}
 		op, err = r.Run(f.Context(), request)

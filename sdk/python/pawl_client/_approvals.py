@@ -133,7 +133,7 @@ class Approvals(ABC):
         seen is Review.seen from the page that the user read. Never fetch a new value when the decision arrives.
 
         Raises NotAllowed if the user can't approve the request, or it has changed since. After Unavailable, the
-        approval may have been recorded, and it is safe to repeat the call.
+        approval may have been recorded, and it is safe to retry.
         """
         step = _decide(_identify(user, roles, tenant), seen, True, why)
         return self._wait(step)

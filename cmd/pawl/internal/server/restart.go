@@ -46,7 +46,8 @@ func awaitRestartNeeded(ctx context.Context, s driver.Store) error {
 			failures = 0
 			continue
 		}
-		if failures++; failures == failuresBeforeRestart {
+		failures++
+		if failures == failuresBeforeRestart {
 			slog.ErrorContext(ctx, "pawl: exiting, because only a restart can make the store usable", "error", err)
 			return err
 		}
