@@ -74,9 +74,12 @@ type readAhead struct {
 	next []approvedAction
 }
 
-// readAheadDivisor limits the cache to a tenth of the backlog. A more urgent action that is approved later waits behind
-// no more than that.
-const readAheadDivisor = 10
+// The cache holds minReadAhead actions, or a tenth of the backlog if that is more. A more urgent action that is
+// approved later waits behind no more than that.
+const (
+	minReadAhead     = 100
+	readAheadDivisor = 10
+)
 
 // take returns up to limit actions within limits, the most urgent first. If the cache has too few, it calls read for
 // the whole backlog, and refills the cache.
@@ -100,9 +103,10 @@ func (r *readAhead) take(
 	if err != nil || len(all) <= limit {
 		return all, err
 	}
+	end := min(limit+max(minReadAhead, len(all)/readAheadDivisor), len(all))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.next = append(r.next, all[limit:max(limit, len(all)/readAheadDivisor)]...)
+	r.next = append(r.next, all[limit:end]...)
 	return all[:limit], nil
 }
 

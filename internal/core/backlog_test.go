@@ -104,8 +104,16 @@ func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
 			t.Fatalf("the action %d started at the position %d", n, position)
 		}
 	}
-	if read := b.requestsRead.Load(); read > 25*approved {
-		t.Errorf("%d requests were read to start %d actions", read, approved)
+}
+
+func TestBurstReadsEachRequestAFewTimes(t *testing.T) {
+	for approved, maxReadsEach := range map[int]int{100: 2, 500: 3, 3000: 10} {
+		b := newBacklog(t, approvals.Rule{Free: true, StartWithin: time.Hour})
+		b.submit("", 0, approved)
+		must.Succeed(t, b.gate.Recover(t.Context()))
+		if read := int(b.requestsRead.Load()); len(b.performed) != approved || read > maxReadsEach*approved {
+			t.Errorf("%d requests were read to start %d of %d actions", read, len(b.performed), approved)
+		}
 	}
 }
 
