@@ -472,6 +472,8 @@ export class Request {
         // Keep waiting during an outage. An older server rejects the wait parameter, so poll without it.
         longPoll &&= !problem.isVerdict;
         await this.#session.sleep(Math.min(problem.retryAfterMs, this.#waitLeftMs()));
+      } finally {
+        this.#currentPoll = undefined; // aborting a finished poll would only create an error
       }
     }
     return undefined;

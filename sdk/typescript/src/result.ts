@@ -167,9 +167,13 @@ function isPythonFloat(text: string, value: number): boolean {
   return text === (Object.is(value, -0) ? "-0.0" : `${value}.0`);
 }
 
+// All JSON matches this, but a provider's ID, such as re_123 or a UUID, doesn't. Letting JSON.parse throw is slow.
+const mayBeJson = /^\s*(?:["[{]|(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)\s*$)/;
+
 /** Parses a recorded result. Text that isn't JSON is returned as a string. */
 export function decodeResult(text: string): unknown {
   if (text === "") return undefined;
+  if (!mayBeJson.test(text)) return text;
   try {
     return JSON.parse(text);
   } catch {
