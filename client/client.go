@@ -37,12 +37,18 @@ import (
 	"github.com/pawl-go/pawl/timings"
 )
 
+// maxConcurrency is the number of concurrent requests that a server accepts from one credential.
+const maxConcurrency = 1000
+
 // Options configure a [Client]. A nil *Options selects the defaults.
 type Options struct {
 	// HTTP replaces the default HTTP client, for example to use a client certificate or to add a rotating token.
 	HTTP *http.Client
 	// Passive disables background recovery. Set it if you pass handlers, and the token lacks the on_behalf permission.
 	Passive bool
+	// Concurrency is how many operations of each kind the client runs at once in the background and in Recover, from 1
+	// to 1,000. The default is 16. It doesn't limit Execute.
+	Concurrency int
 	// Logger receives the client's logs. The default is slog.Default.
 	Logger *slog.Logger
 	// OnEvent, if not nil, receives events for the work that this process performs, such as provider calls.
@@ -72,7 +78,7 @@ type Client struct {
 }
 
 // Open returns a client for the server at the given URL, which authenticates with a bearer token. Open doesn't contact
-// the server. It returns ErrMisconfigured if the URL or the token is malformed.
+// the server. It returns ErrMisconfigured if the URL or the token is malformed, or an option is out of range.
 //
 // With handlers, the client recovers stalled operations of their kinds in the background until Close. That requires the
 // execute, on_behalf, and evidence permissions. Open rejects a handler with a Precheck method, because only the server
@@ -82,11 +88,15 @@ type Client struct {
 // server never allows a second provider call, and an operation whose call was lost can require manual reconciliation.
 func Open(server, token string, o *Options, handlers ...pawl.Handler) (*Client, error) {
 	o = cmp.Or(o, &Options{})
+	if o.Concurrency < 0 || o.Concurrency > maxConcurrency {
+		return nil, driver.Errorf(driver.ErrMisconfigured,
+			"Options.Concurrency is %d; it must be 1 to %d, or 0 for the default", o.Concurrency, maxConcurrency)
+	}
 	c := &Client{
 		log:           cmp.Or(o.Logger, slog.Default()),
 		onEvent:       o.OnEvent,
 		handlers:      map[string]core.Handler{},
-		recoverySlots: core.NewSlots(),
+		recoverySlots: core.NewSlots(cmp.Or(o.Concurrency, core.DefaultSlots)),
 	}
 	c.background, c.stop = context.WithCancel(context.Background())
 	var err error

@@ -319,6 +319,12 @@ func TestOpen_RejectsInvalidArguments(t *testing.T) {
 		"two handlers": func() (*client.Client, error) {
 			return client.Open("http://x", token, nil, pawl.Handle(w), pawl.Handle(w))
 		},
+		"negative concurrency": func() (*client.Client, error) {
+			return client.Open("http://x", token, &client.Options{Concurrency: -1})
+		},
+		"too much concurrency": func() (*client.Client, error) {
+			return client.Open("http://x", token, &client.Options{Concurrency: 1001})
+		},
 		"a precheck": func() (*client.Client, error) {
 			return client.Open("http://x", token, nil, pawl.Handle(withPrecheck{w}))
 		},

@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// slotsPerKind is the number of operations of one kind that a Slots lets run concurrently.
-const slotsPerKind = 16
+const (
+	// DefaultSlots is the number of operations of one kind that a gate, or by default a client, runs concurrently.
+	DefaultSlots = 16
+	// MaxTasksPerRequest is the most tasks that a worker can request at once. Older servers also reject more.
+	MaxTasksPerRequest = 100
+)
 
 // Slots limits the concurrency of background work. Each kind of action has its own slots, so that a provider that hangs
 // doesn't delay other kinds [G4].
@@ -16,6 +20,7 @@ const slotsPerKind = 16
 // calls Take for each operation. Fetching an operation starts its lease, so this order ensures that no lease runs out
 // while an operation waits for a slot.
 type Slots struct {
+	perKind int
 	filling chan struct{} // a cancelable mutex, which stops concurrent Fill calls from using the same free slots
 
 	mu    sync.Mutex
@@ -23,9 +28,9 @@ type Slots struct {
 	freed chan struct{}  // closed and replaced whenever a slot is released
 }
 
-// NewSlots returns a Slots in which all slots are free.
-func NewSlots() *Slots {
-	return &Slots{filling: make(chan struct{}, 1), busy: map[string]int{}, freed: make(chan struct{})}
+// NewSlots returns a Slots with perKind free slots for each kind.
+func NewSlots(perKind int) *Slots {
+	return &Slots{perKind: perKind, filling: make(chan struct{}, 1), busy: map[string]int{}, freed: make(chan struct{})}
 }
 
 // A Starter starts at most limit operations of these kinds, and calls Take for each. It returns how many it started.
@@ -92,14 +97,14 @@ func (s *Slots) planBatches(kinds []string) (batches []batch, full []string, fre
 		switch busy := s.busy[kind]; {
 		case busy == 0:
 			idle = append(idle, kind)
-		case busy < slotsPerKind:
-			batches = append(batches, batch{kinds: []string{kind}, limit: slotsPerKind - busy})
+		case busy < s.perKind:
+			batches = append(batches, batch{kinds: []string{kind}, limit: min(s.perKind-busy, MaxTasksPerRequest)})
 		default:
 			full = append(full, kind)
 		}
 	}
 	if idle != nil {
-		batches = append(batches, batch{kinds: idle, limit: slotsPerKind})
+		batches = append(batches, batch{kinds: idle, limit: min(s.perKind, MaxTasksPerRequest)})
 	}
 	return batches, full, s.freed
 }

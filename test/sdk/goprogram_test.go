@@ -79,7 +79,8 @@ func (g *goProgram) open(c command, passive bool) message {
 			handlers = append(handlers, pawl.Handle[pawl.Intent](h))
 		}
 	}
-	opened, err := client.Open(c.Server, c.Token, &client.Options{Passive: passive}, handlers...)
+	options := &client.Options{Passive: passive, Concurrency: c.Concurrency}
+	opened, err := client.Open(c.Server, c.Token, options, handlers...)
 	g.clients.Store(c.Client, opened)
 	g.opened.Store(c.Client, c)
 	return failure(err)
@@ -94,7 +95,9 @@ func (g *goProgram) runCommand(ctx context.Context, c command) message {
 		if c.Do == "work" {
 			g.closeOnSignal(c.Client)
 		}
-		return g.open(opened.(command), false)
+		reopen := opened.(command)
+		reopen.Concurrency = c.Concurrency
+		return g.open(reopen, false)
 	}
 	gate := g.client(c.Client)
 	switch c.Do {

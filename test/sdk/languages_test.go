@@ -28,6 +28,7 @@ func kindsOfLanguageTests() map[string]kindConfig {
 		"python.outcome": {rule: "none"},
 		"node.outcome":   {rule: "none"},
 		"node.once":      {rule: "none"},
+		"node.free":      {rule: "free: true"},
 		"limited":        {freeUpTo: "20.00 USD"},
 		"refund.create":  {rule: "free: true"},
 	}

@@ -23,6 +23,8 @@ type command struct {
 	Find       bool     `json:"find"`
 	Idempotent bool     `json:"idempotent"`
 
+	Concurrency int `json:"concurrency,omitzero"` // of a worker
+
 	Kind        string  `json:"kind,omitempty"`
 	ID          string  `json:"id,omitempty"`
 	SignedGrant string  `json:"signed_grant,omitempty"` // for execute, instead of ID

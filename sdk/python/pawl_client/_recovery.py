@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from ._caller import Caller
 from ._clock import Backoff, Stopwatch
-from ._errors import Problem
+from ._errors import Misconfigured, Problem
 from ._handler import Handler
 from ._owner import Owner
 from ._session import format_redacted, log
@@ -19,19 +19,31 @@ from ._settings import warn_of_mismatches
 from ._shapes import is_readiness, with_list
 from ._task import Task, look_up, observe
 
-MAX_CONCURRENT_TASKS = 16  # per kind of action
+DEFAULT_CONCURRENCY = 16
+MAX_CONCURRENCY = 1000  # the concurrent requests that a server accepts from one credential
+MAX_TASKS_PER_REQUEST = 100  # the server rejects more
 POLL_INTERVAL = 2  # seconds
 LONG_POLL = 10  # seconds; short, because a server that hangs stalls the worker until the poll times out
 LOOKUP_INTERVAL = 300  # seconds between lookups of operations that require manual reconciliation
 
 
+def check_concurrency(concurrency: int | None) -> int:
+    """Returns the number of slots for each kind. Raises Misconfigured if the option is invalid."""
+    if concurrency is None:
+        return DEFAULT_CONCURRENCY
+    if not isinstance(concurrency, int) or isinstance(concurrency, bool) or not 1 <= concurrency <= MAX_CONCURRENCY:
+        raise Misconfigured(f"concurrency= must be an int from 1 to {MAX_CONCURRENCY}")
+    return concurrency
+
+
 class Recovery:
     """The worker for one kind of action. Kinds don't share slots, so a hung provider can't delay other kinds."""
 
-    def __init__(self, caller: Caller, handler: Handler) -> None:
+    def __init__(self, caller: Caller, handler: Handler, concurrency: int) -> None:
         self._caller = caller
         self._session = caller.session
         self._handler = handler
+        self._concurrency = concurrency
         self._changed = threading.Condition()
         self._running: set[Task] = set()
         self._can_wait = False  # whether the last response allowed a long poll
@@ -86,7 +98,7 @@ class Recovery:
                 self._look_up_escalated()
             return count
         finally:
-            self._await_slots(MAX_CONCURRENT_TASKS)
+            self._await_slots(self._concurrency)
 
     def _start_due_tasks(self, no_retry: bool) -> int:
         """Fetches and starts tasks until none are due, and returns the number started.
@@ -96,7 +108,7 @@ class Recovery:
         """
         count = 0
         while True:
-            limit = self._await_slots(1)
+            limit = min(self._await_slots(1), MAX_TASKS_PER_REQUEST)
             self._can_wait = False
             if self._session.closing.is_set() or self._session.is_recovery_held():
                 return count
@@ -125,7 +137,7 @@ class Recovery:
         with self._changed:
             while True:
                 self._running = {task for task in self._running if task.time_left() > 0}
-                free = MAX_CONCURRENT_TASKS - len(self._running)
+                free = self._concurrency - len(self._running)
                 if free >= min_free:
                     return free
                 self._changed.wait(min(task.time_left() for task in self._running))
@@ -167,24 +179,24 @@ class Recovery:
                 log.warning("pawl: operation %s: couldn't save the result of find: %s", task.id, problem.type)
 
 
-def work(caller: Caller, handlers: Callable[[], list[Handler]]) -> None:
+def work(caller: Caller, handlers: Callable[[], list[Handler]], concurrency: int) -> None:
     """Runs a Recovery for each kind until the client closes, including kinds that are registered later."""
     known: set[Handler] = set()
     while True:
         for handler in handlers():
             if handler not in known:
                 known.add(handler)
-                caller.session.spawn(Recovery(caller, handler).run_until_closed)
+                caller.session.spawn(Recovery(caller, handler, concurrency).run_until_closed)
         if not caller.session.sleep(POLL_INTERVAL):
             return
 
 
-def recover(caller: Caller, handlers: list[Handler]) -> int:
+def recover(caller: Caller, handlers: list[Handler], concurrency: int) -> int:
     """Runs one pass for all kinds concurrently. If a kind fails, it raises only after the others have finished."""
 
     def run(handler: Handler, count: Future[int]) -> None:
         try:
-            count.set_result(Recovery(caller, handler).run_once())
+            count.set_result(Recovery(caller, handler, concurrency).run_once())
         except Exception as error:
             count.set_exception(error)
 

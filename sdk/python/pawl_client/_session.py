@@ -38,7 +38,7 @@ class Session:
         self.closing = threading.Event()
         self.server = address.open(self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
-        self.worker_started = threading.Lock()  # acquired when the worker starts, and never released
+        self.worker_concurrency: int | None = None  # the worker's slots for each kind, once it has started
         self._on_error = on_error
         self._changed = threading.Condition()
         self._jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
@@ -48,6 +48,14 @@ class Session:
         self._recovery_holds: dict[object, tuple[Stopwatch, float]] = {}
         self._close_timeout = close_timeout
         atexit.register(_close_at_exit, weakref.ref(self), self._pid)
+
+    def claim_worker(self, concurrency: int) -> bool:
+        """Records that the worker starts with this concurrency. Returns False if one has already started."""
+        with self._changed:
+            if self.worker_concurrency is not None:
+                return False
+            self.worker_concurrency = concurrency
+            return True
 
     def spawn(self, job: Callable[[], object]) -> None:
         """Runs a job in another thread, with the current context variables."""

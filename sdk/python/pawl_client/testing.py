@@ -58,7 +58,7 @@ class TemporaryServer:
         session = pawl._sessions.get(os.getpid())
         if pawl._temporary:
             raise Misconfigured("the client is already bound to a TemporaryServer")
-        if session and session.worker_started.locked():
+        if session and session.worker_concurrency is not None:
             raise Misconfigured(
                 "the client has a running worker, which can run real actions with your mocks; "
                 "start it only inside the TemporaryServer, not when a module is imported"

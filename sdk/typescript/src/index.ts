@@ -13,7 +13,7 @@
 // To review the implementation, read client.ts, request.ts, and owner.ts, in that order.
 
 export type { Approver, DecisionOptions, ListOptions } from "./approvals.js";
-export type { Action, AskOptions, Grant, Options, RequestOptions, WithdrawOptions } from "./client.js";
+export type { Action, AskOptions, Grant, Options, RequestOptions, WithdrawOptions, WorkerOptions } from "./client.js";
 export { Pawl } from "./client.js";
 export { Invalid, Misconfigured, NotAllowed, PawlError, Reused, Unavailable } from "./errors.js";
 export type { Call, Handler, RecordHandler } from "./handler.js";

@@ -3,7 +3,7 @@
 // It polls the server for tasks (operations that the server leases to this process), and runs each with an Owner.
 
 import { Backoff, Stopwatch } from "./clock.js";
-import { asProblem, Problem } from "./errors.js";
+import { asProblem, Misconfigured, Problem } from "./errors.js";
 import type { Kind } from "./handler.js";
 import { typeName } from "./json.js";
 import { Owner } from "./owner.js";
@@ -13,7 +13,9 @@ import { warnOfMismatches } from "./settings.js";
 import { isReadiness, withList } from "./shapes.js";
 import { lookUp, observe, Task, type TaskBody } from "./task.js";
 
-const maxConcurrentTasks = 16; // per kind of action
+const defaultConcurrency = 16;
+const maxConcurrency = 1000; // the concurrent requests that a server accepts from one credential
+const maxTasksPerRequest = 100; // the server rejects more
 const pollIntervalMs = 2000;
 const longPollMs = 10_000; // short, because a server that hangs stalls the worker until the poll times out
 const lookupIntervalMs = 300_000; // between lookups of operations that require manual reconciliation
@@ -21,16 +23,27 @@ const lookupIntervalMs = 300_000; // between lookups of operations that require 
 type TaskList = { tasks: TaskBody[]; can_wait?: boolean };
 type EscalatedOperation = Omit<TaskBody["task"], "finish_within_ms"> & { operation: Operation; several_calls: boolean };
 
+/** Returns the number of slots for each kind. Throws Misconfigured if the option is invalid. */
+export function checkConcurrency(concurrency: number = defaultConcurrency): number {
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxConcurrency) {
+    throw new Misconfigured(`concurrency must be a whole number from 1 to ${maxConcurrency}`);
+  }
+  return concurrency;
+}
+
 /** The worker for one kind of action. Kinds don't share slots, so a hung provider can't delay other kinds. */
 export class Recovery {
   readonly #session: Session;
   readonly #kind: Kind;
+  readonly #concurrency: number;
   readonly #running = new Set<Promise<void>>();
+  #onFreeSlot = () => {};
   #canWait = false; // whether the last response allowed a long poll
 
-  constructor(session: Session, kind: Kind) {
+  constructor(session: Session, kind: Kind, concurrency: number) {
     this.#session = session;
     this.#kind = kind;
+    this.#concurrency = concurrency;
   }
 
   /** Polls for tasks and runs them until the client closes. */
@@ -96,10 +109,10 @@ export class Recovery {
   async #startDueTasks(options: { noRetry: boolean }): Promise<number> {
     let count = 0;
     for (;;) {
-      while (this.#running.size >= maxConcurrentTasks) await Promise.race(this.#running);
+      while (this.#running.size >= this.#concurrency) await this.#awaitFreeSlot();
       this.#canWait = false;
       if (this.#session.closing || this.#session.isRecoveryHeld()) return count;
-      const limit = maxConcurrentTasks - this.#running.size;
+      const limit = Math.min(this.#concurrency - this.#running.size, maxTasksPerRequest);
       const request = { kinds: [this.#kind.name], limit, caller: { principal: "recovery" } };
       const { server } = this.#session;
       const sendOptions = { ...options, shape: withList("tasks") };
@@ -111,11 +124,21 @@ export class Recovery {
     }
   }
 
+  /** Unlike a race of the running tasks, it takes the same time with any number of slots. */
+  #awaitFreeSlot(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onFreeSlot = resolve;
+    });
+  }
+
   /** Runs a task in the background. A hung task loses its slot when its lease expires. */
   #runTask(task: Task): void {
     const work = new Owner(this.#session, this.#kind, task).run();
     this.#session.track(work);
-    const releaseSlot = () => void this.#running.delete(slot);
+    const releaseSlot = () => {
+      this.#running.delete(slot);
+      this.#onFreeSlot();
+    };
     const slot: Promise<void> = waitWithTimeout(task.timeLeftMs(), work).then(releaseSlot, releaseSlot);
     this.#running.add(slot);
   }

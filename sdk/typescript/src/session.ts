@@ -15,7 +15,8 @@ export type Listeners = {
 
 export class Session {
   readonly server: Server;
-  hasWorker = false;
+  /** The worker's slots for each kind, or undefined if no worker has started. */
+  workerConcurrency: number | undefined;
   readonly #listeners: Listeners;
   readonly #closing = new AbortController();
   readonly #running = new Set<Promise<void>>();
@@ -99,11 +100,14 @@ export class Session {
 
 /** Waits for work for at most ms milliseconds. The timeout doesn't cancel the work, and isn't an error. */
 export async function waitWithTimeout(ms: number, work: Promise<unknown>): Promise<void> {
-  const timer = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined; // aborting a sleep would create two errors, which is slow
+  const timeout = new Promise((resolve) => {
+    timer = setTimeout(resolve, Math.max(ms, 0));
+  });
   try {
-    await Promise.race([work, sleep(ms, timer.signal)]);
+    await Promise.race([work, timeout]);
   } finally {
-    timer.abort();
+    clearTimeout(timer);
   }
 }
 

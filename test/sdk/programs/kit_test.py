@@ -101,7 +101,7 @@ class KitTest(unittest.TestCase):
             self.pawl.worker()
         session = self.pawl._session()
         self.assertEqual(session.server.address.url, os.environ["PAWL_SERVER"])
-        self.assertFalse(session.worker_started.locked())
+        self.assertIsNone(session.worker_concurrency)
 
     def test_clear_errors(self) -> None:
         self.assertRaisesRegex(Misconfigured, "rol", TemporaryServer(self.pawl, [{"kind": "a", "rol": "b"}]).__enter__)

@@ -9,6 +9,8 @@ const { test } = require("node:test");
 const { Found, Invalid, Misconfigured, Pawl, Refused, Unavailable } = require("pawl-client");
 const { Stopwatch } = require("./node_modules/pawl-client/dist/clock.js");
 const { agrees } = require("./node_modules/pawl-client/dist/json.js");
+const { decodeResult } = require("./node_modules/pawl-client/dist/result.js");
+const { waitWithTimeout } = require("./node_modules/pawl-client/dist/session.js");
 
 const kind = "node.once";
 const alice = { user: "alice", waitMs: 100_000 };
@@ -186,6 +188,54 @@ test("the deadline ends a call to a silent server", async (t) => {
   t.after(() => silent.close().closeAllConnections());
   const nothing = action(t, () => {}, { server: `http://127.0.0.1:${silent.address().port}`, deadlineMs: 50 });
   await assert.rejects(nothing.once("a", {}), { name: "Unavailable", message: /deadline/ });
+});
+
+test("concurrency is applied or rejected", async (t) => {
+  const pawl = new Pawl();
+  t.after(() => pawl.close());
+  for (const concurrency of [0, -1, 1001, 2.5, "64", Number.NaN, Infinity, null]) {
+    const expected = { name: "Misconfigured", message: /1 to 1000/ };
+    assert.throws(() => pawl.worker({ concurrency }), expected);
+    await assert.rejects(pawl.work({ concurrency }), expected);
+    await assert.rejects(pawl.recover({ concurrency }), expected);
+  }
+  pawl.worker({ concurrency: 64 });
+  pawl.worker({ concurrency: 64 });
+  pawl.worker();
+  assert.throws(() => pawl.worker({ concurrency: 16 }), /running with concurrency 64/);
+  await pawl.close();
+  pawl.worker({ concurrency: 16 });
+});
+
+// Errors are slow, because each captures a stack trace. Aborting a signal creates one.
+test("a success creates no errors", async (t) => {
+  const pawl = new Pawl();
+  t.after(() => pawl.close());
+  const echo = pawl.action("node.free", { perform: (_, { x }) => x });
+  const parse = t.mock.method(JSON, "parse");
+  const abort = t.mock.method(AbortController.prototype, "abort");
+  const timeout = t.mock.method(AbortSignal, "timeout");
+  for (const x of ["re_8812", "0b9c6f1e-52", "007", "1e5x", "true story", "nullable", { id: 1 }]) {
+    assert.deepEqual((await echo.ask(randomUUID(), { x }, alice)).value, x);
+  }
+  await waitWithTimeout(100_000, Promise.resolve());
+  assert.equal(parse.mock.calls.filter((call) => call.error).length, 0);
+  assert.equal(abort.mock.callCount() + timeout.mock.callCount(), 0);
+});
+
+test("a result is decoded whenever it is JSON", () => {
+  const parts = ["", " ", "\n", "-", "0", "12", ".", "e", "E+", "true", "false", "null", '"a"', "[]", "{}", "x"];
+  let texts = [""];
+  for (let i = 0; i < 4; i++) texts = texts.flatMap((text) => parts.map((part) => text + part));
+  for (const text of new Set(texts.filter(Boolean))) {
+    let expected = text;
+    try {
+      expected = JSON.parse(text);
+    } catch {
+      // It stays text.
+    }
+    assert.deepEqual(decodeResult(text), expected);
+  }
 });
 
 test("TLS needs a trusted certificate", async (t) => {

@@ -69,7 +69,7 @@ async function obey(command) {
   if (command.do === "open") return open(command);
   const { pawl, actions } = clients.get(command.client);
   if (command.do === "work") return void pawl.work().then(() => process.exit());
-  if (command.do in pawl) return { value: await pawl[command.do]() };
+  if (command.do in pawl) return { value: await pawl[command.do]({ concurrency: command.concurrency }) };
   const { number, kind, id, details, user, tenant, wait = 0 } = command;
   running.set(number, new AbortController());
   const options = { user, tenant, waitMs: wait * 1000, signal: running.get(number).signal };

@@ -91,7 +91,8 @@ def begin(command: Message) -> Any:
             actions[name, kind] = register(function(kind, "perform", command.get("fields")))
         return None
     if do == "worker":
-        clients[name].worker()
+        options = {"concurrency": command["concurrency"]} if "concurrency" in command else {}  # older versions lack it
+        clients[name].worker(**options)
         return None
     if do == "work":
         return workers.put(clients[name])

@@ -336,6 +336,17 @@ called.wait()
                 pawl.close()
             self.assertEqual(once(action).value, "ran")
 
+    def test_concurrency_is_applied_or_rejected(self) -> None:
+        for method in (self.pawl.worker, self.pawl.work, self.pawl.recover):
+            for invalid in (0, -1, 1001, 2.5, "64", True):
+                self.assertRaisesRegex(Misconfigured, "1 to 1000", method, concurrency=invalid)
+        self.pawl.worker(concurrency=64)
+        self.pawl.worker(concurrency=64)
+        self.pawl.worker()
+        self.assertRaisesRegex(Misconfigured, "running with concurrency=64", self.pawl.worker, concurrency=16)
+        self.pawl.close()
+        self.pawl.worker(concurrency=16)
+
     def test_deadline_ends_a_call_to_a_silent_server(self) -> None:
         self.assertRaises(Misconfigured, Pawl, deadline=0)
         with socket.create_server(("127.0.0.1", 0)) as silent:

@@ -39,4 +39,4 @@ with TemporaryServer(pawl), pawl.worker():  # the same client now has an empty s
 
 with TemporaryServer(pawl):
     importlib.import_module("gunicorn_hook").post_worker_init(None)
-    assert pawl._session().worker_started.locked()
+    assert pawl._session().worker_concurrency is not None
