@@ -4,6 +4,7 @@ import codecs
 import contextlib
 import http.client
 import io
+import re
 import select
 import socket
 import ssl
@@ -12,7 +13,11 @@ from dataclasses import dataclass
 from ._clock import Stopwatch
 
 MAX_BODY_BYTES = 64 << 20
+MAX_LINE_BYTES = 64 << 10
+MAX_HEADERS = 100
 MAX_IDLE_SECONDS = 30  # a firewall can drop an idle connection without notifying either end
+
+_STATUS_LINE = re.compile(rb"HTTP/1\.([01]) +([1-9][0-9][0-9])(\s.*)?\n")
 
 # The first connection would import this codec in a background thread. A process that forked at that moment would
 # inherit a half-imported module, and could never connect.
@@ -46,14 +51,42 @@ class _StrictReader(io.BufferedReader):
 
 
 class _FinalResponse(http.client.HTTPResponse):
-    """Skips every 1xx response, such as a proxy's 103. The base class skips only 100."""
+    """Reads the head of the final response, and leaves its body to the base class.
+
+    The base class skips only the status 100, and not a proxy's 103. It also passes the headers to the email parser,
+    which would take a sixth of the client's CPU time.
+    """
 
     def begin(self) -> None:
-        self.fp = _StrictReader(self.fp.detach())
-        super().begin()
+        self.status = 100
         while self.status < 200:
-            self.headers = None  # type: ignore[assignment]  # otherwise, begin does nothing
-            super().begin()
+            status_line = _STATUS_LINE.fullmatch(self.fp.readline(MAX_LINE_BYTES))
+            if not status_line:
+                raise MalformedResponse("the response isn't valid HTTP")
+            self.version, self.status, self.reason = 10 + int(status_line[1]), int(status_line[2]), ""
+            self.fields = self._read_fields()
+        self.headers = self.msg = http.client.HTTPMessage()  # for tracing libraries
+        for name, value in self.fields.items():
+            self.headers.set_raw(name, value)
+        self.chunked, self.chunk_left = self.fields.get("transfer-encoding", "").lower() == "chunked", None
+        if self.chunked:
+            self.fp = _StrictReader(self.fp.detach())
+        length = "0" if self.status in (204, 304) else self.fields.get("content-length", "")
+        self.length = int(length) if length.isdecimal() and not self.chunked else None
+        asks_to_close = self.version == 10 or "close" in self.fields.get("connection", "").lower()
+        self.will_close = asks_to_close or self.length is None and not self.chunked
+
+    def _read_fields(self) -> dict[str, str]:
+        fields = {}
+        for _ in range(MAX_HEADERS):
+            line = self.fp.readline(MAX_LINE_BYTES)
+            if line in (b"\r\n", b"\n"):
+                return fields
+            if not line.endswith(b"\n"):
+                raise MalformedResponse("the connection was closed, or a header is too long")
+            name, _, value = line.decode("latin-1").partition(":")
+            fields[name.lower()] = value.strip()
+        raise MalformedResponse("the response has too many headers")
 
 
 class Connection:
@@ -86,10 +119,15 @@ class Connection:
 
         Raises OSError if no complete response arrives. The caller must then close the connection.
         """
-        if self._socket:
+        if self._socket and self._socket.gettimeout() != timeout:
             self._socket.settimeout(timeout)
         try:
-            self._http.request("GET" if data is None else "POST", path, data, headers)
+            self._http.putrequest("GET" if data is None else "POST", path, skip_host="Host" in headers)
+            for name, value in headers.items():
+                self._http.putheader(name, value)
+            if data is not None:
+                self._http.putheader("Content-Length", str(len(data)))
+            self._http.endheaders(data)
             with self._http.getresponse() as response:
                 body = response.read(MAX_BODY_BYTES + 1)
         except (http.client.HTTPException, ValueError):  # their messages can quote the response
@@ -102,6 +140,8 @@ class Connection:
             raise MalformedResponse("the response was cut off")
         self.stays_open = is_from_socket and not response.will_close
         self._idle = Stopwatch()
+        if isinstance(response, _FinalResponse):
+            return RawResponse(response.status, response.fields, body)
         return RawResponse(response.status, {name.lower(): value for name, value in response.getheaders()}, body)
 
     def is_usable(self) -> bool:

@@ -68,6 +68,8 @@ def _copy_value(value: object, path: tuple[str | int, ...]) -> Any:
 
 def _has_omitted_attributes(value: object) -> bool:
     """Reports whether value extends a JSON type with attributes, such as an int with a currency."""
+    if type(value) in (str, int, dict, list):  # the search below is slow
+        return False
     if isinstance(value, enum.Enum) or not isinstance(value, str | int | float | list | tuple | dict):
         return False
     keys = value if isinstance(value, dict) else ()  # some dicts mirror their keys as attributes

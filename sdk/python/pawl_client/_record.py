@@ -31,11 +31,13 @@ def check_status(handler: Handler, details: JSON, record: JSON) -> None:
 
     Otherwise, such a status can be the goal, as when a message is queued. It causes one warning.
     """
+    outer, nested = _status_of(record), _status_of(record.get("refund", {}))
+    if not outer and not nested:
+        return
     in_order = [word for word in re.split(r"[._-]", handler.kind) if word != "create"]
     words = set(in_order)
     is_refund_kind = words & REFUND_WORDS and not ABOUT_REFUND.search(handler.kind)
     is_refund = is_refund_kind or "refund" in (_text(record, "object"), _text(record, "type"))
-    outer, nested = _status_of(record), _status_of(record.get("refund", {}))
     status = (nested or outer) if is_refund else (outer or nested)
     if is_refund and status == UNREADABLE:
         raise Invalid(f"the refund's status can't be read; {ADVICE}")
@@ -91,7 +93,7 @@ def _read_fields(value: object, strict: bool) -> JSON:
     fields: JSON = {}
     for name in ("id", "object", "type", "status", "state", "refund"):
         try:
-            field = value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
+            field = value.get(name) if type(value) is dict or isinstance(value, Mapping) else getattr(value, name, None)
             if isinstance(field, Enum):
                 use_name = not isinstance(field.value, str) or field.name.lower() in FAILED + PENDING
                 field = field.name if use_name else field.value
