@@ -3,7 +3,6 @@ package sqlitestore
 import (
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -70,25 +69,23 @@ func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err 
 }
 
 // maxProbedRows limits the unindexed rows that rulesOutDuplicates reads, because a full search would read them again.
-const maxProbedRows = 500
+const maxProbedRows int64 = 500
 
 // rulesOutDuplicates reports whether it is certain that no other request or operation has req's action [Q13].
-func (t *txn) rulesOutDuplicates(req *driver.Request) (bool, error) {
-	for _, of := range []driver.Rows{driver.AllRequests, driver.AllOperations} {
-		found, end, err := t.match(driver.Pattern{
-			Of:       of,
-			Tenants:  []string{req.For.Tenant},
-			Kinds:    []string{req.Intent.Kind},
-			Details:  []string{req.Intent.Details},
-			Limit:    maxProbedRows,
-			UseIndex: true,
-		})
-		isOther := func(m driver.Match) bool { return m.ID != req.ID }
-		if err != nil || !end.IsZero() || slices.ContainsFunc(found, isOther) {
-			return false, err
-		}
+func (t *txn) rulesOutDuplicates(req *driver.Request) (certain bool, _ error) {
+	requests, err := t.requestIndexProgress()
+	if err != nil || !requests.exists {
+		return false, err
 	}
-	return true, nil
+	operations, err := t.operationIndexProgress()
+	if err != nil || !operations.exists {
+		return false, err
+	}
+	tenant, kind, details := req.For.Tenant, req.Intent.Kind, req.Intent.Details
+	err = t.forEach("rule_out_duplicates", func(r *row) { certain = r.int() == 1 },
+		req.ID[:], tenant, kind, details, t.actionHash(tenant, kind, details),
+		requests.indexedUntil, operations.indexedUntilFor([]string{kind}), maxProbedRows)
+	return certain, err
 }
 
 // indexedUntil returns the time before which an index has all rows that can match p.

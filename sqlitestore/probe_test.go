@@ -77,3 +77,53 @@ func TestProbeHidesNoOperationFromBeforeTheFirstRule(t *testing.T) { // [Q13]
 		t.Errorf("the approver is warned about %+v, want the unsettled operation", same)
 	}
 }
+
+func TestProbeReadsBothIndexesAndTheirUnindexedRows(t *testing.T) { // [Q13]
+	ana := pawl.Caller{Principal: "ana"}
+	earlier := map[string]func(*testing.T, *pawl.Gate){
+		"request": func(t *testing.T, gate *pawl.Gate) {
+			desk := must.Value(approvals.New(t.Context(), gate, approvals.Rule{Kind: "refund"}))
+			_, err := desk.Ask(t.Context(), approvals.Request{ID: "earlier", For: ana, Intent: probedAction{Order: 1}})
+			if !errors.Is(err, pawl.ErrPending) {
+				t.Fatal(err)
+			}
+		},
+		"operation": func(t *testing.T, gate *pawl.Gate) {
+			keyed := pawl.Request{Under: pawl.Key("earlier"), Caller: ana, Intent: probedAction{Order: 1}}
+			must.Value(pawl.ExecuteFunc(t.Context(), gate, keyed,
+				func(context.Context, pawl.Call[probedAction]) (pawl.Outcome, error) { return pawl.Succeeded(""), nil }))
+		},
+	}
+	const forgetIndexes = `DELETE FROM pawl_request_index; DELETE FROM pawl_request_index_progress;
+		DELETE FROM pawl_operation_index; DELETE FROM pawl_operation_index_progress`
+	for name, create := range earlier {
+		t.Run(name, func(t *testing.T) {
+			ctx, path := t.Context(), newPath(t)
+			s := must.Value(Open(ctx, path, nil))
+			defer func() { must.Succeed(t, s.Close()) }()
+			gate := must.Value(pawl.New(ctx, s, &pawl.Config{Passive: true}))
+			defer func() { must.Succeed(t, gate.Close()) }()
+			create(t, gate)
+			desk := must.Value(approvals.New(ctx, gate, approvals.Rule{Kind: "refund"}))
+			orders := map[string]int{"same": 1, "other": 2}
+			for id, order := range orders {
+				_, err := desk.Ask(ctx, approvals.Request{ID: id, For: ana, Intent: probedAction{Order: order}})
+				if !errors.Is(err, pawl.ErrPending) {
+					t.Fatal(err)
+				}
+			}
+			check := func(when string) {
+				for id := range orders {
+					known := must.Value(s.Find(rules.WithDuplicateProbe(ctx), rules.GrantOperationID(s.identity, "", id)))
+					if known.NoDuplicates != (id == "other") {
+						t.Errorf("%s, NoDuplicates is %t for the request %q", when, known.NoDuplicates, id)
+					}
+				}
+			}
+			must.Succeed(t, s.updateIndexes(ctx))
+			check("after indexing")
+			execSQL(t, path, forgetIndexes)
+			check("before indexing")
+		})
+	}
+}

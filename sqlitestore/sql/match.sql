@@ -72,3 +72,21 @@ SELECT created_at FROM pawl_operations INDEXED BY pawl_operations_listed
 WHERE created_at >= ?1 AND created_at < ?2
 ORDER BY created_at DESC
 LIMIT 1 OFFSET ?3
+
+-- name: rule_out_duplicates
+-- Returns 1 if only the ID ?1 has the action with the tenant ?2, the kind ?3, the details ?4, and the hash ?5. The
+-- indexes lack the requests from the time ?6 on, and the operations from the time ?7 on. If it would have to scan more
+-- than ?8 of either, it returns 0. Unlike the searches above, it takes no lists, each of which needs a temporary table.
+SELECT CASE
+    WHEN EXISTS (SELECT 1 FROM pawl_request_index WHERE hash = ?5 AND id <> ?1) THEN 0
+    WHEN EXISTS (SELECT 1 FROM pawl_operation_index WHERE hash = ?5 AND id <> ?1) THEN 0
+    WHEN (SELECT 1 FROM pawl_requests INDEXED BY pawl_requests_listed WHERE asked_at >= ?6 LIMIT 1 OFFSET ?8) THEN 0
+    WHEN (SELECT 1 FROM pawl_operations INDEXED BY pawl_operations_listed WHERE created_at >= ?7 LIMIT 1 OFFSET ?8) THEN 0
+    WHEN EXISTS (
+        SELECT 1 FROM pawl_requests INDEXED BY pawl_requests_listed
+        WHERE asked_at >= ?6 AND id <> ?1 AND tenant = ?2 AND kind = ?3 AND record ->> '$.Intent.Details' = ?4) THEN 0
+    WHEN EXISTS (
+        SELECT 1 FROM pawl_operations INDEXED BY pawl_operations_listed
+        WHERE created_at >= ?7 AND id <> ?1 AND details = ?4 AND tenant = ?2 AND kind = ?3) THEN 0
+    ELSE 1
+END
