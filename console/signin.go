@@ -248,8 +248,16 @@ func (v *pageContext) showNoPermissions() error {
 }
 
 var allowedRedirect = regexp.MustCompile(
-	`^(requests|operations|approvals|grants|admin-log|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]{0,1000})?$`)
+	`^(requests|operations|approvals|grants|admin-log|health)(/[\w-]+){0,2}(\?[\w%&=+.*~-]*)?$`)
+
+// maxRedirectQuery isn't part of allowedRedirect, because compiling such a count would slow every command's start.
+const maxRedirectQuery = 1000
 
 // sanitizeRedirect prevents open redirects. It returns address if it matches allowedRedirect, and otherwise "", which
 // is the inbox.
-func sanitizeRedirect(address string) string { return allowedRedirect.FindString(address) }
+func sanitizeRedirect(address string) string {
+	if _, query, _ := strings.Cut(address, "?"); len(query) > maxRedirectQuery {
+		return ""
+	}
+	return allowedRedirect.FindString(address)
+}
