@@ -1,6 +1,8 @@
 package bench
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,12 +21,19 @@ import (
 // A rateFunc measures the actions per second of some callers once.
 type rateFunc func(callers int) float64
 
-// BenchmarkReleased looks for regressions: it prints this version's throughput relative to that of the last release.
+// baseline returns the commit that PAWL_BASE names, or else the last release.
+func baseline(b *testing.B) releasedtest.Release {
+	name := cmp.Or(os.Getenv("PAWL_BASE"), string(releasedtest.Seventh))
+	hash := releasedtest.Git(b, "rev-parse", "--verify", "--end-of-options", name+"^{commit}")
+	return releasedtest.Release(bytes.TrimSpace(hash))
+}
+
+// BenchmarkReleased looks for regressions: it prints this version's throughput relative to that of the baseline.
 // Each runs in its own process, on its own database.
 func BenchmarkReleased(b *testing.B) {
 	server := startPostgres(b)
-	released, current := buildRates(b, releasedtest.Seventh)
-	progress("| relative to the last release | 1 caller | 64 callers |")
+	released, current := buildRates(b, baseline(b))
+	progress("| relative to %s | 1 caller | 64 callers |", baseline(b))
 	for _, earlier := range []int{100, 10_000} {
 		url := fillStore(b, current, newSQLiteURL(b), earlier)
 		compareRow(fmt.Sprintf("SQLite, approval after %d actions", earlier),

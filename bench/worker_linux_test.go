@@ -25,17 +25,7 @@ const approverToken = "approver-0123456789abcdef0123456789abcdef"
 
 // BenchmarkWorker measures the approval flow of a TypeScript service that has a worker, beside the same flow in DBOS.
 func BenchmarkWorker(b *testing.B) {
-	tools := absolute(b, cmp.Or(os.Getenv("PAWL_CACHE"), "../.cache"), "sdk")
-	b.Setenv("PATH", filepath.Join(tools, "node/bin")+":"+os.Getenv("PATH"))
-	f := flowSetup{
-		postgres:    startPostgres(b),
-		pawlPackage: compile(b, tools),
-		dbosPackage: b.TempDir(),
-		current:     releasedtest.BuildCurrent(b),
-		released:    releasedtest.Build(b, releasedtest.Source(b, releasedtest.Sixth)),
-	}
-	must.Succeed(b, os.CopyFS(f.dbosPackage, os.DirFS("dbos")))
-	mustRun(b, exec.Command("npm", "ci", "--prefix", f.dbosPackage, "--ignore-scripts", "--no-audit", "--no-fund"))
+	f := newFlowSetup(b, releasedtest.Sixth)
 	b.Run("delay", f.measureDelays)
 	b.Run("rounds", f.measureRounds)
 	b.Run("idle", f.measureIdleWorkers)
@@ -47,11 +37,28 @@ type flowSetup struct {
 	current, released        string // the programs
 }
 
-// A flowVariant describes the servers of one measurement.
+func newFlowSetup(b *testing.B, release releasedtest.Release) flowSetup {
+	b.Setenv("PATH", filepath.Join(sdkTools(b), "node/bin")+":"+os.Getenv("PATH"))
+	f := flowSetup{
+		postgres:    startPostgres(b),
+		pawlPackage: compile(b, ".."),
+		dbosPackage: b.TempDir(),
+		current:     releasedtest.BuildCurrent(b),
+		released:    releasedtest.Build(b, releasedtest.Source(b, release)),
+	}
+	must.Succeed(b, os.CopyFS(f.dbosPackage, os.DirFS("dbos")))
+	mustRun(b, exec.Command("npm", "ci", "--prefix", f.dbosPackage, "--ignore-scripts", "--no-audit", "--no-fund"))
+	return f
+}
+
+// A flowVariant describes the servers and the worker of one measurement.
 type flowVariant struct {
 	program       string
+	pawlPackage   string // the default is this version's
 	startAtOnce   bool
 	otherInstance bool // the approver uses another server than the worker
+	concurrency   int
+	providerTime  time.Duration
 }
 
 func (f flowSetup) measureDelays(b *testing.B) {
@@ -206,7 +213,8 @@ func (f flowSetup) startPawl(b *testing.B, store string, v flowVariant) flowClie
 	if v.otherInstance {
 		approverURL = servetest.Start(b, exec.Command(v.program, "serve", "--config", path)).URL
 	}
-	c := startFlow(b, "pawl", f.pawlPackage,
+	c := startFlow(b, "pawl", cmp.Or(v.pawlPackage, f.pawlPackage),
+		fmt.Sprint("CONCURRENCY=", v.concurrency), fmt.Sprint("PROVIDER_MS=", v.providerTime.Milliseconds()),
 		"PAWL_SERVER="+workerURL, "PAWL_TOKEN="+packagesToken,
 		"APPROVER_SERVER="+approverURL, "APPROVER_TOKEN="+approverToken)
 	c.server = serve.Process

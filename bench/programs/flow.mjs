@@ -1,9 +1,11 @@
 // Runs the approval flow of a TypeScript service: a request returns at once, an approver decides later, and a worker
 // runs the action. The arguments are "pawl" or "dbos", and the path from which to import that package.
+// CONCURRENCY is the option of Pawl's worker, and PROVIDER_MS is how long each action takes.
 //
 // For each line of input, it prints one number:
 //   delay COUNT          the median milliseconds from the approver's click to the start of the action
 //   rate COUNT CALLERS   how many actions ran per second
+//   burstDelay           the median delay during the last rate command
 //   workers COUNT        0, after it has started that many more workers
 
 import { Agent, request } from "node:http";
@@ -14,12 +16,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const [name, packagePath] = process.argv.slice(2);
 const agent = new Agent({ keepAlive: true });
-const onStart = new Map(); // by order ID
+const concurrency = Number(process.env.CONCURRENCY) || undefined;
+const providerMs = Number(process.env.PROVIDER_MS);
+const onFinish = new Map(); // by order ID; each gets the time at which its action started
+let lastBurst = [];
 
-function perform({ order }) {
-  onStart.get(order)(performance.now());
-  onStart.delete(order);
+async function perform({ order }) {
+  const started = performance.now();
+  if (providerMs) await sleep(providerMs);
+  onFinish.get(order)(started);
+  onFinish.delete(order);
   return order;
+}
+
+function median(numbers) {
+  return numbers.sort((a, b) => a - b)[numbers.length >> 1];
 }
 
 async function sendAsApprover(path, body) {
@@ -40,7 +51,7 @@ async function startPawl() {
   const startWorker = () => {
     const pawl = new Pawl();
     const action = pawl.action("refund", { perform: (_, details) => perform(details), find: () => undefined });
-    pawl.worker();
+    pawl.worker({ concurrency });
     return action;
   };
   const refund = startWorker();
@@ -75,10 +86,10 @@ async function startDbos() {
 
 const system = await (name === "pawl" ? startPawl() : startDbos());
 
-/** Returns after the approval. Its delay resolves when the action starts. */
+/** Returns after the approval. Its delay resolves when the action has run. */
 async function requestAndApprove(pauseMs) {
   const order = crypto.randomUUID();
-  const started = new Promise((resolve) => onStart.set(order, resolve));
+  const started = new Promise((resolve) => onFinish.set(order, resolve));
   const seen = await system.read(await system.ask({ order, amount: "250.00" }));
   if (pauseMs) await sleep(pauseMs);
   const clicked = performance.now();
@@ -90,8 +101,7 @@ const commands = {
   // The approvals are far enough apart not to overlap, and out of step with every polling interval.
   async delay(count) {
     const flows = await Promise.all(Array.from({ length: count }, (_, i) => requestAndApprove(1000 + i * 373)));
-    const delays = await Promise.all(flows.map((flow) => flow.delay));
-    return delays.sort((a, b) => a - b)[count >> 1];
+    return median(await Promise.all(flows.map((flow) => flow.delay)));
   },
   async rate(count, callers) {
     const begin = performance.now();
@@ -101,9 +111,10 @@ const commands = {
       while (left-- > 0) flows.push(await requestAndApprove(0));
     };
     await Promise.all(Array.from({ length: callers }, call));
-    await Promise.all(flows.map((flow) => flow.delay));
+    lastBurst = await Promise.all(flows.map((flow) => flow.delay));
     return (count * 1000) / (performance.now() - begin);
   },
+  burstDelay: () => median(lastBurst),
   workers(count) {
     for (let i = 0; i < count; i++) system.startWorker();
     return 0;

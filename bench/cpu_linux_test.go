@@ -1,0 +1,96 @@
+package bench
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
+)
+
+// BenchmarkCPU prints the CPU time of some common tasks, relative to the baseline.
+func BenchmarkCPU(b *testing.B) {
+	f := newFlowSetup(b, baseline(b))
+	baseRoot := releasedtest.Source(b, baseline(b))
+	b.Run("Python", func(b *testing.B) {
+		server := serveSQLite(b)
+		compareCPU(b, pythonOnceCPU(b, server, baseRoot), pythonOnceCPU(b, server, ".."))
+	})
+	b.Run("SQLite", func(b *testing.B) {
+		compareCPU(b, f.sqliteFlowCPU(b, f.released, compile(b, baseRoot)), f.sqliteFlowCPU(b, f.current, f.pawlPackage))
+	})
+	b.Run("command", func(b *testing.B) { compareCPU(b, commandCPU(b, f.released), commandCPU(b, f.current)) })
+}
+
+// A cpuFunc runs one slice, and returns the CPU seconds for each task in it.
+type cpuFunc func() float64
+
+func compareCPU(b *testing.B, base, subject cpuFunc) {
+	const pairs = 9
+	measure := []cpuFunc{base, subject}
+	results := make([]bench.Result, len(measure))
+	for _, warmUp := range measure {
+		warmUp()
+	}
+	for pair := range pairs {
+		for _, i := range []int{pair % 2, 1 - pair%2} {
+			results[i].Rates = append(results[i].Rates, 1000*measure[i]())
+		}
+	}
+	progress("%s: %s; %.2f ms, against %.2f ms with %s", b.Name(), formatRatio(results, 1),
+		bench.Quantile(results[1].Rates, 0.5), bench.Quantile(results[0].Rates, 0.5), baseline(b))
+}
+
+// pythonOnceCPU measures the client's time for once, with one caller.
+func pythonOnceCPU(b *testing.B, server, root string) cpuFunc {
+	python := filepath.Join(sdkTools(b), "python/bin/python")
+	rate, client := startBenchProcess(b, packageEnv(b, server, root), []string{python, "programs/once.py", "sync"})
+	return func() float64 {
+		before := cpuSeconds(b, client)
+		actions := rate("package", 1, time.Second)
+		return (cpuSeconds(b, client) - before) / actions
+	}
+}
+
+// sqliteFlowCPU measures the server's time to request, approve, and run an action in a burst.
+func (f flowSetup) sqliteFlowCPU(b *testing.B, program, pawlPackage string) cpuFunc {
+	const actions = 1000
+	store := "sqlite:" + filepath.Join(diskTempDir(b), "pawl.db")
+	client := f.startPawl(b, store, flowVariant{program: program, pawlPackage: pawlPackage, startAtOnce: true})
+	return func() float64 {
+		before := cpuSeconds(b, client.server)
+		client.send(b, fmt.Sprintf("rate %d 64", actions))
+		return (cpuSeconds(b, client.server) - before) / actions
+	}
+}
+
+// commandCPU measures a command that does nothing but start.
+func commandCPU(b *testing.B, program string) cpuFunc {
+	const runs = 10
+	return func() float64 {
+		var total time.Duration
+		for range runs {
+			command := exec.CommandContext(b.Context(), program, "version")
+			mustRun(b, command)
+			total += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
+		}
+		return total.Seconds() / runs
+	}
+}
+
+// cpuSeconds returns the user and system time of a running process, which Linux reports in hundredths of a second.
+func cpuSeconds(b *testing.B, p *os.Process) float64 {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
+	must.Succeed(b, err)
+	_, afterName, _ := strings.Cut(string(stat), ") ")
+	fields := strings.Fields(afterName)
+	user, system := must.Value(strconv.Atoi(fields[11])), must.Value(strconv.Atoi(fields[12]))
+	return float64(user+system) / 100
+}
