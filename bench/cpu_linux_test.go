@@ -24,7 +24,8 @@ func BenchmarkCPU(b *testing.B) {
 		compareCPU(b, pythonOnceCPU(b, server, baseRoot), pythonOnceCPU(b, server, ".."))
 	})
 	b.Run("SQLite", func(b *testing.B) {
-		compareCPU(b, f.sqliteFlowCPU(b, f.released, compile(b, baseRoot)), f.sqliteFlowCPU(b, f.current, f.pawlPackage))
+		base := f.sqliteFlowCPU(b, f.released, compile(b, baseRoot))
+		compareCPU(b, base, f.sqliteFlowCPU(b, f.current, f.pawlPackage))
 	})
 	b.Run("command", func(b *testing.B) { compareCPU(b, commandCPU(b, f.released), commandCPU(b, f.current)) })
 }

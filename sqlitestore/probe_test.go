@@ -90,8 +90,10 @@ func TestProbeReadsBothIndexesAndTheirUnindexedRows(t *testing.T) { // [Q13]
 		},
 		"operation": func(t *testing.T, gate *pawl.Gate) {
 			keyed := pawl.Request{Under: pawl.Key("earlier"), Caller: ana, Intent: probedAction{Order: 1}}
-			must.Value(pawl.ExecuteFunc(t.Context(), gate, keyed,
-				func(context.Context, pawl.Call[probedAction]) (pawl.Outcome, error) { return pawl.Succeeded(""), nil }))
+			succeed := func(context.Context, pawl.Call[probedAction]) (pawl.Outcome, error) {
+				return pawl.Succeeded(""), nil
+			}
+			must.Value(pawl.ExecuteFunc(t.Context(), gate, keyed, succeed))
 		},
 	}
 	const forgetIndexes = `DELETE FROM pawl_request_index; DELETE FROM pawl_request_index_progress;
@@ -114,7 +116,8 @@ func TestProbeReadsBothIndexesAndTheirUnindexedRows(t *testing.T) { // [Q13]
 			}
 			check := func(when string) {
 				for id := range orders {
-					known := must.Value(s.Find(rules.WithDuplicateProbe(ctx), rules.GrantOperationID(s.identity, "", id)))
+					operationID := rules.GrantOperationID(s.identity, "", id)
+					known := must.Value(s.Find(rules.WithDuplicateProbe(ctx), operationID))
 					if known.NoDuplicates != (id == "other") {
 						t.Errorf("%s, NoDuplicates is %t for the request %q", when, known.NoDuplicates, id)
 					}

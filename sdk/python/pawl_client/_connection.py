@@ -9,6 +9,7 @@ import select
 import socket
 import ssl
 from dataclasses import dataclass
+from typing import cast
 
 from ._clock import Stopwatch
 
@@ -17,7 +18,7 @@ MAX_LINE_BYTES = 64 << 10
 MAX_HEADERS = 100
 MAX_IDLE_SECONDS = 30  # a firewall can drop an idle connection without notifying either end
 
-_STATUS_LINE = re.compile(rb"HTTP/1\.([01]) +([1-9][0-9][0-9])(\s.*)?\n")
+_STATUS_LINE = re.compile(rb"HTTP/1\.([01]) +([1-9][0-9][0-9])\b(.*)\n")
 
 # The first connection would import this codec in a background thread. A process that forked at that moment would
 # inherit a half-imported module, and could never connect.
@@ -35,19 +36,25 @@ class RawResponse:
     body: bytes
 
 
-class _StrictReader(io.BufferedReader):
+class _ChunkReader:
     """Rejects what http.client would accept: a line that was cut off, and a negative chunk size, which has no limit."""
 
-    def readline(self, size: int | None = -1, /) -> bytes:
-        line = super().readline(size)
+    def __init__(self, file: io.BufferedReader) -> None:
+        self._file = file
+
+    def readline(self, size: int = -1, /) -> bytes:
+        line = self._file.readline(size)
         if not line.endswith(b"\n"):
             raise MalformedResponse("the connection was closed")
         return line
 
-    def read(self, size: int | None = -1, /) -> bytes:
-        if size is None or size < 0:
+    def read(self, size: int = -1, /) -> bytes:
+        if size < 0:
             raise MalformedResponse("the response has an invalid chunk")
-        return super().read(size)
+        return self._file.read(size)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._file, name)
 
 
 class _FinalResponse(http.client.HTTPResponse):
@@ -62,22 +69,25 @@ class _FinalResponse(http.client.HTTPResponse):
         while self.status < 200:
             status_line = _STATUS_LINE.fullmatch(self.fp.readline(MAX_LINE_BYTES))
             if not status_line:
-                raise MalformedResponse("the response isn't valid HTTP")
-            self.version, self.status, self.reason = 10 + int(status_line[1]), int(status_line[2]), ""
+                raise MalformedResponse("the connection was closed, or the response isn't valid HTTP")
+            self.version = 10 + int(status_line[1])
+            self.status = self.code = int(status_line[2])
+            self.reason = status_line[3].decode("latin-1").strip()
             self.fields = self._read_fields()
         self.headers = self.msg = http.client.HTTPMessage()  # for tracing libraries
         for name, value in self.fields.items():
             self.headers.set_raw(name, value)
-        self.chunked, self.chunk_left = self.fields.get("transfer-encoding", "").lower() == "chunked", None
+        self.chunked = self.fields.get("transfer-encoding", "").lower() == "chunked"
+        self.chunk_left = None
         if self.chunked:
-            self.fp = _StrictReader(self.fp.detach())
+            self.fp = cast(io.BufferedReader, _ChunkReader(self.fp))
         length = "0" if self.status in (204, 304) else self.fields.get("content-length", "")
         self.length = int(length) if length.isdecimal() and not self.chunked else None
         asks_to_close = self.version == 10 or "close" in self.fields.get("connection", "").lower()
         self.will_close = asks_to_close or self.length is None and not self.chunked
 
     def _read_fields(self) -> dict[str, str]:
-        fields = {}
+        fields: dict[str, str] = {}
         for _ in range(MAX_HEADERS):
             line = self.fp.readline(MAX_LINE_BYTES)
             if line in (b"\r\n", b"\n"):
@@ -85,7 +95,7 @@ class _FinalResponse(http.client.HTTPResponse):
             if not line.endswith(b"\n"):
                 raise MalformedResponse("the connection was closed, or a header is too long")
             name, _, value = line.decode("latin-1").partition(":")
-            fields[name.lower()] = value.strip()
+            fields.setdefault(name.lower(), value.strip())
         raise MalformedResponse("the response has too many headers")
 
 
@@ -122,12 +132,8 @@ class Connection:
         if self._socket and self._socket.gettimeout() != timeout:
             self._socket.settimeout(timeout)
         try:
-            self._http.putrequest("GET" if data is None else "POST", path, skip_host="Host" in headers)
-            for name, value in headers.items():
-                self._http.putheader(name, value)
-            if data is not None:
-                self._http.putheader("Content-Length", str(len(data)))
-            self._http.endheaders(data)
+            # Tracers patch request, so don't replace it with its faster parts.
+            self._http.request("GET" if data is None else "POST", path, data, headers)
             with self._http.getresponse() as response:
                 body = response.read(MAX_BODY_BYTES + 1)
         except (http.client.HTTPException, ValueError):  # their messages can quote the response

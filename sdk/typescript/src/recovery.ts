@@ -124,7 +124,7 @@ export class Recovery {
     }
   }
 
-  /** Unlike a race of the running tasks, it takes the same time with any number of slots. */
+  /** Waits until a task releases its slot. A race of all running tasks would get slower with more slots. */
   #awaitFreeSlot(): Promise<void> {
     return new Promise((resolve) => {
       this.#onFreeSlot = resolve;

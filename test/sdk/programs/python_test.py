@@ -5,6 +5,7 @@ import contextvars
 import dataclasses
 import datetime
 import functools
+import http.client
 import itertools
 import json
 import multiprocessing
@@ -364,6 +365,23 @@ called.wait()
         with mock.patch("pawl_client._http.RETRY_TIMEOUT", 0), self.assertRaisesRegex(Unavailable, "certificate"):
             once(Pawl(url).action(KIND)(lambda call: "ran"))
 
+    def test_tracers_see_each_request_and_its_response(self) -> None:
+        connection = http.client.HTTPConnection
+        request, getresponse, seen = connection.request, connection.getresponse, []
+
+        def trace_response(instance: http.client.HTTPConnection) -> http.client.HTTPResponse:
+            response = getresponse(instance)
+            seen.append((response.getcode(), response.reason, response.getheader("Content-Type")))
+            return response
+
+        with (
+            mock.patch.object(connection, "request", autospec=True, side_effect=request) as traced,
+            mock.patch.object(connection, "getresponse", trace_response),
+        ):
+            once(self.action(lambda call: None))
+        self.assertEqual(traced.call_count, len(seen))
+        self.assertEqual(seen[-1], (200, "OK", "application/json"))
+
     def test_each_form_of_a_response_is_read(self) -> None:
         ok = b"HTTP/1.1 200 OK\r\n"
         chunked = ok + b"Transfer-Encoding: Chunked\r\n\r\n"
@@ -372,6 +390,7 @@ called.wait()
             b"HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\n" + ok + b"Content-Length: 2\r\n\r\n{}": True,
             chunked + b"1;a=b\r\n{\r\n01\r\n}\r\n0\r\nTrailer: a\r\n\r\n": True,
             ok + b"Connection: Close\r\nContent-Length: 2\r\n\r\n{}": False,
+            ok + b"Connection: close\r\nConnection: keep-alive\r\nContent-Length: 2\r\n\r\n{}": False,
             b"HTTP/1.0 200\nContent-Length: 2\n\n{}": False,
         }
         cut = [response[:end] for response in complete for end in range(response.index(b"}") + 1)]
