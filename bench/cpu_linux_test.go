@@ -21,20 +21,19 @@ func BenchmarkCPU(b *testing.B) {
 	baseRoot := releasedtest.Source(b, baseline(b))
 	b.Run("Python", func(b *testing.B) {
 		server := serveSQLite(b)
-		compareCPU(b, pythonOnceCPU(b, server, baseRoot), pythonOnceCPU(b, server, ".."))
+		compareCPU(b, 41, pythonOnceCPU(b, server, baseRoot), pythonOnceCPU(b, server, ".."))
 	})
 	b.Run("SQLite", func(b *testing.B) {
 		base := f.sqliteFlowCPU(b, f.released, compile(b, baseRoot))
-		compareCPU(b, base, f.sqliteFlowCPU(b, f.current, f.pawlPackage))
+		compareCPU(b, 9, base, f.sqliteFlowCPU(b, f.current, f.pawlPackage))
 	})
-	b.Run("command", func(b *testing.B) { compareCPU(b, commandCPU(b, f.released), commandCPU(b, f.current)) })
+	b.Run("command", func(b *testing.B) { compareCPU(b, 9, commandCPU(b, f.released), commandCPU(b, f.current)) })
 }
 
 // A cpuFunc runs one slice, and returns the CPU seconds for each task in it.
 type cpuFunc func() float64
 
-func compareCPU(b *testing.B, base, subject cpuFunc) {
-	const pairs = 9
+func compareCPU(b *testing.B, pairs int, base, subject cpuFunc) {
 	measure := []cpuFunc{base, subject}
 	results := make([]bench.Result, len(measure))
 	for _, warmUp := range measure {
@@ -54,8 +53,9 @@ func pythonOnceCPU(b *testing.B, server, root string) cpuFunc {
 	python := filepath.Join(sdkTools(b), "python/bin/python")
 	rate, client := startBenchProcess(b, packageEnv(b, server, root), []string{python, "programs/once.py", "sync"})
 	return func() float64 {
+		const length = 500 * time.Millisecond
 		before := cpuSeconds(b, client)
-		actions := rate("package", 1, time.Second)
+		actions := rate("package", 1, length) * length.Seconds()
 		return (cpuSeconds(b, client) - before) / actions
 	}
 }
