@@ -70,8 +70,6 @@ test: ## test every package on the memory and SQLite stores; needs only Go and m
 		$(TEST_FLAGS) -p 4 -parallel 4 $(SLOWEST_FIRST_TIER) ./...; \
 		status=$$?; "$(TIERS)" summary "$(RESULTS)" && exit $$status
 
-short: test
-
 check: ## format, go.mod, vet, golangci-lint, the rules of internal/testkit/archtest, the workflows, and the OpenAPI document
 	$(TOOL) gofumpt -d $(SOURCES)
 	for module in $(MODULES); do go mod tidy -C $$module -diff || exit 1; done
@@ -228,10 +226,6 @@ simulate: ## the simulation with fresh seeds for TIME (default 1m), and its cove
 		-coverpkg ./internal/rules,./internal/core,./internal/desk,./internal/worker -coverprofile '$(OVERLAYS)/coverage' \
 		$(if $(SEED),-seed $(SEED) -seeds $(or $(SEEDS),1),-seed 0 -for $(or $(TIME),1m))
 	@awk -f test/simulation/coverage.awk '$(OVERLAYS)/coverage' | sort
-
-full: ## the tests of all packages, without the race detector
-	$(TEST) -p 4 $(DATABASE_PACKAGES) $(SLOWEST) ./...
-	go test -C $(ARCHTEST) $(TEST_FLAGS) .
 
 fuzz: ## each fuzz target for FUZZTIME (default 1m)
 	targets=$$(git grep -oE '^func Fuzz[A-Za-z0-9_]+' '*_test.go') && \

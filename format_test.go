@@ -17,7 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
@@ -65,7 +65,7 @@ func executeAs[I pawl.Intent](t *testing.T, intent pawl.Intent, result any) (paw
 func wantStored[T any](t *testing.T, value T, inIntent, asResult string) {
 	t.Helper()
 	details := `{"V":` + inIntent + `}`
-	encoded, err := rules.Encode(holder[T]{V: value})
+	encoded, err := intentjson.Encode(holder[T]{V: value})
 	must.Succeed(t, err)
 	formattest.WantBytes(t, encoded.Details, details)
 
@@ -106,7 +106,7 @@ func TestFormatOfCollections(t *testing.T) {
 
 func TestFormatOfStringKeysWithAMethod(t *testing.T) {
 	intent := holder[map[region]region]{V: map[region]region{"eu": "us"}}
-	encoded, err := rules.Encode(intent)
+	encoded, err := intentjson.Encode(intent)
 	must.Succeed(t, err)
 	formattest.WantBytes(t, encoded.Details, `{"V":{"eu":"US"}}`)
 	_, err = executeAs[holder[map[region]region]](t, intent, nil)
@@ -175,7 +175,7 @@ func TestFormatOfEmbeddedJSONNumber(t *testing.T) {
 	type Amount = json.Number
 	type aliased struct{ Amount }
 	for field, value := range map[string]any{"Number": embedded{Number: "250"}, "Amount": aliased{Amount: "250"}} {
-		_, err := rules.Encode(holder[any]{V: value})
+		_, err := intentjson.Encode(holder[any]{V: value})
 		if !errors.Is(err, pawl.ErrInvalid) || !strings.Contains(err.Error(), "name the field "+field) {
 			t.Errorf("%T: got %v, want an error with the remedy", value, err)
 		}
@@ -188,7 +188,7 @@ func TestFormatExcludesValuesThatJSONWouldChange(t *testing.T) {
 		map[[1]int]int{{1}: 1},
 		json.RawMessage(`{"a":1,"a":2}`),
 	} {
-		if _, err := rules.Encode(holder[any]{V: value}); !errors.Is(err, pawl.ErrInvalid) {
+		if _, err := intentjson.Encode(holder[any]{V: value}); !errors.Is(err, pawl.ErrInvalid) {
 			t.Errorf("%#v: got %v, want ErrInvalid", value, err)
 		}
 	}

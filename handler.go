@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -129,7 +130,7 @@ func lookUpOutcome[I Intent](ctx context.Context, f Finder[I], c core.Call) (dri
 	if err != nil || core.Unwrap(out).Type != rules.OutcomeSucceeded && core.Unwrap(out).Type != rules.OutcomeFailed {
 		return driver.Intent{}, core.Unwrap(out), err
 	}
-	intent, err := rules.Encode(reported)
+	intent, err := intentjson.Encode(reported)
 	return intent, core.Unwrap(out), err
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -48,7 +49,7 @@ func Log(ctx context.Context, s driver.Store, f LogFilter) (entries []LogEntry, 
 	if err != nil {
 		return nil, "", err
 	}
-	log, err := rules.AdminLogOf(s)
+	log, err := auditlog.AdminLogOf(s)
 	if err != nil {
 		return nil, "", err
 	}

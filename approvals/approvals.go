@@ -23,8 +23,10 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -74,7 +76,7 @@ func Release(ctx context.Context, store driver.Store, kind string) error {
 	if err := rules.CheckKind(kind); err != nil {
 		return err
 	}
-	rules.WarnWithoutAdminLog(ctx, store, rules.AdminRelease)
+	auditlog.WarnWithoutAdminLog(ctx, store, rules.AdminRelease)
 	return a.Release(ctx, kind)
 }
 
@@ -105,7 +107,7 @@ type Request struct {
 //   - ErrKeyReused: the ID is in use for another intent or caller.
 func (d *Desk) Ask(ctx context.Context, r Request) (pawl.Grant, error) {
 	core.Unwrap(d).Gate().WarnOfOmittedFields(ctx, r.Intent)
-	intent, err := rules.Encode(r.Intent)
+	intent, err := intentjson.Encode(r.Intent)
 	if err == nil {
 		_, err = core.Unwrap(d).Ask(ctx, toUser(r.For),
 			desk.Request{ID: r.ID, Intent: intent, Why: r.Why, Wait: r.Wait})

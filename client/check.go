@@ -6,13 +6,14 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // checkRequest rejects a request that this process can't perform, before the grant is used. A request without an intent
 // passes, because only the server knows what was approved.
 func (c *Client) checkRequest(r pawl.Request, h *core.Handler) error {
-	intent, err := rules.Encode(r.Intent)
+	intent, err := intentjson.Encode(r.Intent)
 	if err != nil || r.Intent == nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func (c *Client) hasOpenRequest(ctx context.Context, r pawl.Request) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	intent, err := rules.Encode(r.Intent)
+	intent, err := intentjson.Encode(r.Intent)
 	isOwn := r.Caller.Principal == "" || r.Caller.Principal == review.For // an approver can read others' requests
 	return isOwn && intent == requested, err
 }

@@ -32,8 +32,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/remote"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -62,7 +62,7 @@ type Client struct {
 	onEvent  func(context.Context, pawl.Event)
 	handlers map[string]core.Handler // by kind
 
-	omittedFields rules.OmittedFieldWarnings
+	omittedFields intentjson.OmittedFieldWarnings
 
 	recoverySlots  *core.Slots         // limits concurrent recoveries for each kind
 	lookupThrottle core.LookupThrottle // limits how often Recover looks up escalated operations

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -109,7 +110,7 @@ func taskOf(body api.Task, err error) (Task, error) {
 	}
 	t := Task{
 		Operation:         body.Operation.ToPublic(),
-		Intent:            rules.RawIntent{Record: intent},
+		Intent:            intentjson.RawIntent{Record: intent},
 		Token:             body.Task.Token,
 		Caller:            pawl.Caller(body.Task.Caller),
 		Attempt:           body.Task.Attempt,

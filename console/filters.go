@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 // This file reads and writes the query parameters that all lists and their exports share.
@@ -62,7 +62,7 @@ func (v *pageContext) parseTime(name string, days int) (time.Time, error) {
 	if v.Value(name) == "" {
 		return time.Time{}, nil
 	}
-	t, ok := rules.ParseTime(v.Value(name), v.Zone, days)
+	t, ok := timetext.ParseTime(v.Value(name), v.Zone, days)
 	if !ok {
 		return t, errInvalid("a date must have the form 2026-03-31, and can't be before 1970")
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/intentjson"
 )
 
 // The formats in this file are frozen. Older versions that share the store compare the intent, and replay the result.
@@ -31,7 +31,7 @@ func intentFromBodyHash(fingerprint func(...string) [32]byte, method, target str
 ) {
 	sum := fingerprint(method, target, string(bodySum))
 	shown, _, _ := strings.Cut(method+" "+target, "?")
-	return rules.Encode(intent{
+	return intentjson.Encode(intent{
 		Fingerprint: hex.EncodeToString(sum[:]),
 		Request:     strings.ToValidUTF8(shown[:min(len(shown), maxShown)], "?"),
 	})

@@ -273,7 +273,7 @@ func newMiddleware(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *O
 	}
 	storeTimings := gate.Store().Identity().Timings
 	kind := timings.Kind{CallTimeout: o.Timeout}
-	if err := rules.CheckKindTimings(storeTimings, kind, rules.SettingNames{CallTimeout: "Timeout"}); err != nil {
+	if err := core.CheckKindTimings(storeTimings, kind, core.SettingNames{CallTimeout: "Timeout"}); err != nil {
 		panic(misuseError("%v", err))
 	}
 	t := storeTimings.For(kind)

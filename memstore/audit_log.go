@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 // AdminLog returns one page of the audit log, newest first. It implements [driver.AdminLogger].
@@ -38,7 +38,7 @@ func (s *Store) appendAuditEntry(e driver.AdminEntry, now time.Time) {
 }
 
 func (s *Store) purgeAdminLog(now time.Time) {
-	retention := rules.AdminLogRetention(&s.identity.Timings)
+	retention := auditlog.AdminLogRetention(&s.identity.Timings)
 	for len(s.adminLog) > 0 && now.Sub(s.adminLog[0].At) >= retention {
 		s.adminLog = s.adminLog[1:]
 	}

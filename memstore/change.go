@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 // Find returns a snapshot of the operation, the grant, and the approval request under id. Those that don't exist are
@@ -124,7 +124,7 @@ func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte)
 	case o.Erased != nil:
 		return nil // keep the original hashes; hashes of the emptied fields would match no retry
 	}
-	s.appendAuditEntry(rules.ErasureEntry(ctx, s.identity, *o), now)
+	s.appendAuditEntry(auditlog.ErasureEntry(ctx, s.identity, *o), now)
 	o.Use, o.Intent.Details, o.Caller, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{}, "", hashes
 	if o.Result != nil {
 		o.Result = []byte{}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 var _ driver.Retainer = (*Store)(nil)
@@ -20,7 +20,7 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, retention time.Dura
 	}
 	defer s.mu.Unlock()
 	if before := s.retentions[kind]; before != retention {
-		s.appendAuditEntry(rules.RetentionEntry(ctx, kind, before, retention), now)
+		s.appendAuditEntry(auditlog.RetentionEntry(ctx, kind, before, retention), now)
 	}
 	s.retentions[kind] = retention
 	if retention == 0 {

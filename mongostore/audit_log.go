@@ -8,7 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -93,7 +93,7 @@ func (s *Store) insertAuditEntry(ctx context.Context, v view, e driver.AdminEntr
 }
 
 func (s *Store) purgeAdminLog(ctx context.Context, v view) error {
-	cutoff := driver.Position{At: v.now.Add(time.Microsecond - rules.AdminLogRetention(&s.identity.Timings))}
+	cutoff := driver.Position{At: v.now.Add(time.Microsecond - auditlog.AdminLogRetention(&s.identity.Timings))}
 	old := doc("q", adminEntriesBefore(adminEntryID(cutoff)), "limit", 0, "hint", idIndex)
 	return runCommand(ctx, s.db,
 		doc("delete", s.options.Collection, "deletes", bson.A{old}, "writeConcern", majority()), nil)

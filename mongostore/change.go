@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -139,7 +139,7 @@ func (s *Store) tryErase(ctx context.Context, id driver.OperationID, hashes []by
 	case o.Erased != nil:
 		return true, nil
 	}
-	entry := rules.ErasureEntry(ctx, s.identity, *o)
+	entry := auditlog.ErasureEntry(ctx, s.identity, *o)
 	o.Use, o.Intent.Details, o.Caller, o.Result, o.Reason, o.Erased = driver.Use{}, "", driver.Caller{},
 		o.Result[:0], "", hashes
 	r.Grant, r.Request = nil, nil

@@ -13,6 +13,9 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storecheck"
+	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storemsg"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -77,7 +80,7 @@ func (s *Store) examineAndLoad(ctx context.Context) (*deployment, *settingsSnaps
 }
 
 func (s *Store) noStoreMessage() string {
-	return rules.NoStoreMessage("the collection " + s.namespace())
+	return storemsg.NoStoreMessage("the collection " + s.namespace())
 }
 
 // watchDeployment examines the deployment periodically, to detect when it becomes unsafe, or safe again [A11]. A
@@ -138,7 +141,8 @@ func (s *Store) examineServer(ctx context.Context, d *deployment) error {
 		d.Problems = []string{"MongoDB " + build.Version + " lacks the command bulkWrite; upgrade to version 8"}
 		return nil
 	}
-	d.Warnings = append(d.Warnings, rules.VersionWarnings("MongoDB", build.Numbers[0], rules.NewestTestedMongoDB)...)
+	d.Warnings = append(d.Warnings,
+		storecheck.VersionWarnings("MongoDB", build.Numbers[0], storecheck.NewestTestedMongoDB)...)
 	switch d.viaRouter = h.Msg == "isdbgrid"; {
 	case d.viaRouter:
 		d.Guarantee = "all instances share the store, " +
@@ -307,7 +311,7 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 func (s *Store) collectCounts(ctx context.Context, f *driver.Facts, v view) (err error) {
 	appendIf(&f.Warnings, s.describeClockSkew(v) != "", "%s", s.describeClockSkew(v))
 	f.Settings = append(f.Settings, "realm = "+v.Realm)
-	if !rules.WantsCounts(ctx) {
+	if !storehint.WantsCounts(ctx) {
 		return nil
 	}
 	f.Unsettled, f.Oldest, err = s.countWithAge(ctx, linearizable, v, createdAt, unsettledFilter())

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/audience"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemsg"
 )
 
 type index struct {
@@ -131,7 +131,7 @@ func (s *Store) createSettings(ctx context.Context, i driver.Identity) error {
 		return nil
 	}
 	if err == nil {
-		s.options.Logger.WarnContext(ctx, rules.NewStoreWarning(audience.Of(ctx)),
+		s.options.Logger.WarnContext(ctx, storemsg.NewStoreWarning(audience.Of(ctx)),
 			"realm", i.Realm, "collection", s.namespace())
 	}
 	return err

@@ -31,7 +31,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/partialerr"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -184,7 +184,7 @@ func (s *Store) prepare(ctx context.Context, migrate bool) (_ *deployment, err e
 	defer func() {
 		err = classify(err, driver.ErrUnavailable)
 		if done != nil {
-			err = rules.WrapPartial("Pawl has "+strings.Join(done, ", and "), err)
+			err = partialerr.WrapPartial("Pawl has "+strings.Join(done, ", and "), err)
 		}
 	}()
 	d, r, err := s.examineAndLoad(ctx)

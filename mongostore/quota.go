@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemsg"
 )
 
 // RequireCounting implements [driver.Counter]. It enables auto-approval quotas, and permanently locks out
@@ -27,8 +28,8 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 		if err != nil || raised.Counting {
 			return err
 		}
-		if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
-			s.options.Logger.InfoContext(ctx, rules.QuotasEnabledMessage, "realm", s.identity.Realm)
+		if storemsg.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
+			s.options.Logger.InfoContext(ctx, storemsg.QuotasEnabledMessage, "realm", s.identity.Realm)
 		}
 		const done = "versions of Pawl without per_day and only_asker are locked out"
 		if err := s.drainWrites(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -70,7 +71,7 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, length time.Duratio
 			all.Kinds[i].Length = length
 			all.Kinds = slices.DeleteFunc(all.Kinds, func(r retention) bool { return r.Length == 0 })
 			write := func(ctx context.Context) (bool, error) { return s.swapRetentions(ctx, v, all) }
-			entry := rules.RetentionEntry(ctx, kind, before, length)
+			entry := auditlog.RetentionEntry(ctx, kind, before, length)
 			if ok, err := s.writeAudited(ctx, v, entry, write); ok || err != nil {
 				return err
 			}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemsg"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -120,7 +122,7 @@ func (s *Store) adoptTimings(ctx context.Context) error {
 		return nil
 	}
 	epochMoved := false
-	entry := rules.TimingsEntry(ctx, adoption.From, adoption.To)
+	entry := auditlog.TimingsEntry(ctx, adoption.From, adoption.To)
 	written, err := s.updateSettingsAudited(ctx, &entry, func(m *settings, now time.Time) bool {
 		// Keep the old limit for earlier grants. One of them may have been revoked, and its row then purged
 		// because the grant had expired under that limit [P1].
@@ -136,7 +138,7 @@ func (s *Store) adoptTimings(ctx context.Context) error {
 	}
 	s.storedTimings = adoption.To
 	if epochMoved {
-		rules.WarnGrantCutoff(ctx, s.options.Logger, written.Epoch)
+		storemsg.WarnGrantCutoff(ctx, s.options.Logger, written.Epoch)
 	}
 	return wrapPartial("the timings are changed", s.awaitFormerAdmissions(ctx, adoption.From))
 }
@@ -204,7 +206,8 @@ func (s *Store) Guard(ctx context.Context, kinds []string) error {
 // instances to see the change.
 func (s *Store) Release(ctx context.Context, kind string) error {
 	return s.do(ctx, func(ctx context.Context) error {
-		_, err := s.updateSettingsAudited(ctx, new(rules.ReleaseEntry(ctx, kind)), func(m *settings, _ time.Time) bool {
+		entry := auditlog.ReleaseEntry(ctx, kind)
+		_, err := s.updateSettingsAudited(ctx, &entry, func(m *settings, _ time.Time) bool {
 			guarded := slices.Contains(m.Guarded, kind)
 			m.Guarded = slices.DeleteFunc(slices.Clone(m.Guarded), func(k string) bool { return k == kind })
 			return guarded

@@ -12,7 +12,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storecheck"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
@@ -43,7 +43,8 @@ func (c versionConn) Read(message []byte) (int, error) {
 }
 
 func testUntestedVersion(t *testing.T, uri string) {
-	for major, want := range map[versionDialer]int{rules.NewestTestedMongoDB: 0, rules.NewestTestedMongoDB + 1: 1} {
+	const newest = storecheck.NewestTestedMongoDB
+	for major, want := range map[versionDialer]int{newest: 0, newest + 1: 1} {
 		var log strings.Builder
 		o := Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), client: options.Client().SetDialer(major)}
 		s, err := Open(t.Context(), uri, &o)

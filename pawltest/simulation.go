@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -101,7 +102,7 @@ func (sim *simulation) execute(p *process, intent pawl.Intent) {
 }
 
 func (sim *simulation) encode(i pawl.Intent) driver.Intent {
-	intent, err := rules.Encode(i)
+	intent, err := intentjson.Encode(i)
 	must(sim.t, err)
 	return intent
 }

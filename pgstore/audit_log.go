@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 var _ driver.AdminLogger = (*Store)(nil)
@@ -39,7 +39,7 @@ func (s *Store) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page
 // disabled, it logs a warning and returns none.
 func (s *Store) auditStatements(ctx context.Context, v serverInfo, e driver.AdminEntry) []statement {
 	if err := v.checkCapability(capAuditLog); err != nil {
-		rules.WarnAuditWriteFailed(ctx, s.options.Logger, e, err)
+		auditlog.WarnAuditWriteFailed(ctx, s.options.Logger, e, err)
 		return nil
 	}
 	return []statement{{

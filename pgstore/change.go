@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/namedsql"
-	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // A lockedOperation is an operation whose row the current transaction has locked.
@@ -229,7 +229,8 @@ func (s *Store) Erase(ctx context.Context, id driver.OperationID, hashes []byte)
 			stmts = []statement{{sql: s.sql["delete_request"], args: []any{[16]byte(id)}}}
 		}
 		stmts = append(stmts, statement{sql: s.sql["erase"], args: []any{[16]byte(id), hashes}})
-		return append(stmts, s.auditStatements(ctx, v, rules.ErasureEntry(ctx, s.identity, (*found)[0].operation))...)
+		entry := auditlog.ErasureEntry(ctx, s.identity, (*found)[0].operation)
+		return append(stmts, s.auditStatements(ctx, v, entry)...)
 	})
 	switch {
 	case err != nil:

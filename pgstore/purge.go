@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 // Purge deletes up to limit operations, unused grants, and approval requests that are past their retention
@@ -29,7 +29,7 @@ func (s *Store) Purge(ctx context.Context, limit int) (driver.PurgeReport, error
 			if limit > 0 && v.checkCapability(capAuditLog) == nil {
 				old := statement{
 					sql:  s.sql["purge_admin_log"],
-					args: []any{rules.AdminLogRetention(&s.identity.Timings), limit},
+					args: []any{auditlog.AdminLogRetention(&s.identity.Timings), limit},
 				}
 				if err := sess.run(ctx, old); err != nil {
 					return r, err

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 var _ driver.Retainer = (*Store)(nil)
@@ -38,7 +38,7 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, retention time.Dura
 			write = statement{sql: s.sql["delete_retention"], args: []any{kind}}
 		}
 		return append([]statement{write},
-			s.auditStatements(ctx, v, rules.RetentionEntry(ctx, kind, before, retention))...)
+			s.auditStatements(ctx, v, auditlog.RetentionEntry(ctx, kind, before, retention))...)
 	}, statement{sql: s.sql["lock_retentions"]})
 }
 

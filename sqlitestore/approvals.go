@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -42,7 +43,7 @@ func (s *Store) Release(ctx context.Context, kind string) error {
 		if err != nil || !slices.Contains(guarded, kind) {
 			return err
 		}
-		if err := t.writeAuditEntry(rules.ReleaseEntry(ctx, kind), s.writer.log); err != nil {
+		if err := t.writeAuditEntry(auditlog.ReleaseEntry(ctx, kind), s.writer.log); err != nil {
 			return err
 		}
 		return t.changeGuarded("delete_guarded", kind)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 var _ driver.AdminLogger = (*Store)(nil)
@@ -46,7 +46,7 @@ func (t *txn) writeAuditEntry(e driver.AdminEntry, log *slog.Logger) error {
 		return err
 	}
 	if !has {
-		rules.WarnAuditWriteFailed(t.ctx, log, e, adminLogCapability().disabledError())
+		auditlog.WarnAuditWriteFailed(t.ctx, log, e, adminLogCapability().disabledError())
 		return nil
 	}
 	_, err = t.write("insert_admin_entry",
@@ -56,9 +56,10 @@ func (t *txn) writeAuditEntry(e driver.AdminEntry, log *slog.Logger) error {
 
 // purgeAdminLog deletes up to limit expired audit log entries. on lists the capabilities whose tables exist.
 func (t *txn) purgeAdminLog(on []capability, limit int) error {
-	if limit <= 0 || !slices.ContainsFunc(on, func(c capability) bool { return c.name == rules.AdminLogName }) {
+	if limit <= 0 || !slices.ContainsFunc(on, func(c capability) bool { return c.name == auditlog.AdminLogName }) {
 		return nil
 	}
-	_, err := t.write("purge_admin_log", micros(t.now.Add(-rules.AdminLogRetention(&t.identity.Timings))), int64(limit))
+	cutoff := t.now.Add(-auditlog.AdminLogRetention(&t.identity.Timings))
+	_, err := t.write("purge_admin_log", micros(cutoff), int64(limit))
 	return err
 }

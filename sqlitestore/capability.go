@@ -9,8 +9,9 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/namedsql"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemove"
 )
 
 // A capability is an optional feature with its own tables. If they are missing, only that feature is disabled.
@@ -63,7 +64,7 @@ func quotasCapability() capability {
 var auditLogSchema string
 
 func adminLogCapability() capability {
-	return capability{name: rules.AdminLogName, tables: []string{"pawl_admin_log"}, schema: auditLogSchema}
+	return capability{name: auditlog.AdminLogName, tables: []string{"pawl_admin_log"}, schema: auditLogSchema}
 }
 
 //go:embed capabilities/retention.sql
@@ -211,8 +212,8 @@ func decodeTimings(text string, h hooks) (a storedTimings, version int, err erro
 	if wrapped.MovedTo != "" { // [A15]
 		return a, 0, &driver.Error{
 			Class: driver.ErrMisconfigured,
-			Text:  rules.StoreMovedMessage(wrapped.MovedTo),
-			Cause: rules.ErrSealed,
+			Text:  storemove.StoreMovedMessage(wrapped.MovedTo),
+			Cause: storemove.ErrSealed,
 		}
 	}
 	if version = wrapped.Version; version != 0 &&

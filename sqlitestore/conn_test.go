@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storecheck"
 )
 
 func TestWALShrinksAfterLongRead(t *testing.T) {
@@ -13,7 +13,7 @@ func TestWALShrinksAfterLongRead(t *testing.T) {
 	s := openStore(t, path, nil, hooks{})
 	walSizeAfter := func(admissions int) int64 {
 		for range admissions {
-			n := rules.ProbeOperation(s.identity.StoreID)
+			n := storecheck.ProbeOperation(s.identity.StoreID)
 			n.Intent.Details = strings.Repeat("x", 1<<20)
 			if _, _, err := s.Admit(t.Context(), n); err != nil {
 				t.Fatal(err)

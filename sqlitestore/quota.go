@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemsg"
 )
 
 var _ driver.Counter = (*Store)(nil)
@@ -30,8 +31,8 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if rules.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
-		s.writer.log.InfoContext(ctx, rules.QuotasEnabledMessage, "realm", s.identity.Realm)
+	if storemsg.MayBeInUse(s.Operations(ctx, driver.Filter{Limit: 1})) {
+		s.writer.log.InfoContext(ctx, storemsg.QuotasEnabledMessage, "realm", s.identity.Realm)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 var _ driver.Retainer = (*Store)(nil)
@@ -22,7 +22,7 @@ func (s *Store) RetainKeys(ctx context.Context, kind string, retention time.Dura
 			return err
 		}
 		if err := t.writeAuditEntry(
-			rules.RetentionEntry(ctx, kind, before[kind], retention), s.writer.log,
+			auditlog.RetentionEntry(ctx, kind, before[kind], retention), s.writer.log,
 		); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/webhook"
 )
 
@@ -72,7 +72,7 @@ func TestNestedAndOptionalDetails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := rules.Encode(o.Intent); err != nil || got.Details != c.want {
+		if got, err := intentjson.Encode(o.Intent); err != nil || got.Details != c.want {
 			t.Errorf("got %s, %v, want %s", got.Details, err, c.want)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/intentjson"
 )
 
 // The body must be read before its signature can be verified. These limits restrict the memory that unauthenticated
@@ -138,7 +138,7 @@ func receiveWebhook(
 }
 
 func recordObservation(ctx context.Context, gate *pawl.Gate, o pawl.Observation) (int, error) {
-	intent, err := rules.Encode(o.Intent)
+	intent, err := intentjson.Encode(o.Intent)
 	if err != nil {
 		return http.StatusInternalServerError, err
 	}

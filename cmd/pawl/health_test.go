@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storecheck"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
@@ -129,7 +130,7 @@ func (m *monitoredStore) scrapeUp() bool {
 // admit creates an operation of a typical size.
 func (m *monitoredStore) admit(ctx context.Context) error {
 	identity := m.store.Identity()
-	n := rules.ProbeOperation(identity.StoreID)
+	n := storecheck.ProbeOperation(identity.StoreID)
 	n.Use.Name = rand.Text()
 	n.ID = rules.OperationID(identity.Secret, n.Use, n.Caller)
 	n.Intent = driver.Intent{Kind: "mail.send", Details: `"` + strings.Repeat("x", 1200) + `"`}

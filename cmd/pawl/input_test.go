@@ -11,9 +11,9 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/inputtest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 func TestDurationFlagsAcceptTheSameForms(t *testing.T) {
@@ -50,9 +50,9 @@ func TestPrintedTimesAndDurationsParseBack(t *testing.T) {
 			d += time.Duration(random.IntN(4000)) * units[random.IntN(len(units))]
 		}
 		for text, want := range map[string]time.Duration{
-			cell(d): d.Round(time.Second), rules.DurationText(d): d, api.FormatDuration(d): d, d.String(): d,
+			cell(d): d.Round(time.Second), timetext.DurationText(d): d, api.FormatDuration(d): d, d.String(): d,
 		} {
-			if got, ok := rules.ParseDuration(text); !ok || got != want {
+			if got, ok := timetext.ParseDuration(text); !ok || got != want {
 				t.Fatalf("%q is %v, %v; want %v", text, got, ok, want)
 			}
 		}

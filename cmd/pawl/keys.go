@@ -6,7 +6,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/partialerr"
 	"github.com/pawl-go/pawl/jwtgrant"
 )
 
@@ -48,7 +48,7 @@ func (c *keysCommand) Run() error {
 	}
 	list, err := keys.List()
 	if err != nil && c.Action != "list" {
-		return rules.WrapPartial("the key file was updated", err)
+		return partialerr.WrapPartial("the key file was updated", err)
 	}
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/partialerr"
 	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
@@ -95,7 +95,7 @@ func (c *migrateCommand) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	return rules.WrapPartial("the migration is complete", err)
+	return partialerr.WrapPartial("the migration is complete", err)
 }
 
 // adoptedTimings returns the durations of --adopt-timings. If they don't fit the defaults, it adds the store's other

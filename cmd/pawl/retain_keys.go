@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 type retainKeysCommand struct {
@@ -29,7 +30,7 @@ func (c *retainKeysCommand) Run(ctx context.Context) error {
 			return nil
 		}
 		display.Printf("Keys of the kind %s are kept for %v after their outcome. "+
-			"Then the same key runs a new action.\n", c.Kind, rules.DurationText(c.Retention))
+			"Then the same key runs a new action.\n", c.Kind, timetext.DurationText(c.Retention))
 		display.Warn("this also deletes the kind's operations that an operator resolved, with their history; " +
 			"if an audit needs them, export them in time with pawl operations --csv")
 		c.warnOfReusedIDs()

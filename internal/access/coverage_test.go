@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -17,7 +17,7 @@ func TestCoverageAllowsForEveryRetention(t *testing.T) { // [L4]
 	const day = 24 * time.Hour
 	now := time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 	retentionChange := func(age, former time.Duration) driver.AdminEntry {
-		e := rules.TimingsEntry(t.Context(),
+		e := auditlog.TimingsEntry(t.Context(),
 			timings.Agreed{"IssueSkew": 1, "RetainOperations": former},
 			timings.Agreed{"IssueSkew": 2, "RetainOperations": 0})
 		e.At = now.Add(-age)

@@ -15,8 +15,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -90,7 +90,7 @@ func TestAdjacentPeriodsHaveEveryEventOnce(t *testing.T) { // [L2]
 			t.Fatalf("the history has no event %s", event)
 		}
 	}
-	change := rules.TimingsEntry(t.Context(),
+	change := auditlog.TimingsEntry(t.Context(),
 		timings.Agreed{"MaxGrantLifetime": requestLifetime}, timings.Agreed{"MaxGrantLifetime": time.Minute})
 	for name, list := range map[string]api.RequestLister{
 		"this version":       current,

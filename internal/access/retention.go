@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 // DescribeRetentions adds the store's retention period and each per-kind retention period to the diagnostics in f. It
 // adds a warning for each kind whose period exceeds the store's, because the shorter one applies.
 func DescribeRetentions(ctx context.Context, s driver.Store, f *driver.Facts) error {
 	longest := s.Identity().Timings.RetainOperations
-	f.Settings = append(f.Settings, "operations are kept for "+rules.DurationText(longest))
+	f.Settings = append(f.Settings, "operations are kept for "+timetext.DurationText(longest))
 	retainer, ok := s.(driver.Retainer)
 	if !ok {
 		return nil
@@ -22,12 +22,12 @@ func DescribeRetentions(ctx context.Context, s driver.Store, f *driver.Facts) er
 	byKind, err := retainer.KeyRetentions(ctx)
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 		f.Settings = append(f.Settings, fmt.Sprintf("keys of the kind %s are kept for %v",
-			kind, rules.DurationText(min(byKind[kind], longest))))
+			kind, timetext.DurationText(min(byKind[kind], longest))))
 		if byKind[kind] > longest {
 			f.Warnings = append(f.Warnings, fmt.Sprintf(
 				"the kind %s should keep its keys for %v, but RetainOperations is shorter; "+
 					"raise that, or run pawl retain-keys %[1]s 0",
-				kind, rules.DurationText(byKind[kind])))
+				kind, timetext.DurationText(byKind[kind])))
 		}
 	}
 	return err

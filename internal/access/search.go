@@ -60,7 +60,7 @@ func (s *Session) Search(ctx context.Context, q Query) (found SearchPage, err er
 	end, err := s.scanRows(ctx, q, func(b driver.Brief) bool {
 		candidates.add(b.Caller, b.Issuer)
 		if s.matchesQuery(q, b, found.Now) && (text == "" || b.ID == id ||
-			strings.Contains(strings.ToLower(b.Name), text) || rules.ContainsAmount(b.Intent.Details, text) ||
+			strings.Contains(strings.ToLower(b.Name), text) || desk.ContainsAmount(b.Intent.Details, text) ||
 			strings.Contains(strings.ToLower(b.Intent.Details), text)) {
 			briefs = append(briefs, b)
 		}

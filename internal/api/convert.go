@@ -12,7 +12,9 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 // FromCaller returns a From that names c. For the zero Caller, it returns an empty From, which selects the caller that
@@ -39,7 +41,7 @@ func (c *Caller) Headers() map[string]*string {
 
 // IntentOf encodes an intent in the form in which Pawl stores it. For a nil intent, the result is empty.
 func IntentOf(i pawl.Intent) (Intent, error) {
-	stored, err := rules.Encode(i)
+	stored, err := intentjson.Encode(i)
 	return Intent{stored.Kind, append([]byte(nil), stored.Details...)}, err
 }
 
@@ -192,7 +194,7 @@ func parseDuration(name, text string, shortest time.Duration) (time.Duration, er
 	if text == "" {
 		return 0, nil
 	}
-	d, ok := rules.ParseDuration(text)
+	d, ok := timetext.ParseDuration(text)
 	if !ok || d < shortest {
 		return 0, driver.Errorf(driver.ErrInvalid, "%s is %q; it must be a duration such as 30s", name, text)
 	}
@@ -210,12 +212,12 @@ func FormatTime(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// ParsePeriod parses the bounds of a time range. Each is text for [rules.ParseTime], or empty for none. Dates are in
+// ParsePeriod parses the bounds of a time range. Each is text for [timetext.ParseTime], or empty for none. Dates are in
 // UTC, and the range includes the whole day. The error is ErrInvalid if a bound is malformed or before 1970, or if the
 // range is empty.
 func ParsePeriod(since, until string) (from, to time.Time, err error) {
 	parse := func(name, text string, addDays int) time.Time {
-		t, ok := rules.ParseTime(text, time.UTC, addDays)
+		t, ok := timetext.ParseTime(text, time.UTC, addDays)
 		if text != "" && !ok {
 			err = driver.Errorf(driver.ErrInvalid,
 				"%s is %.40q; it must be a date such as 2026-03-31, "+

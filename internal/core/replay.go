@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -87,5 +88,14 @@ func wrapReadError(cause error) error {
 	if driver.ClassOf(cause) == driver.ErrMisconfigured {
 		return cause
 	}
-	return rules.NotConfirmed(cause)
+	return notConfirmed(cause)
+}
+
+// notConfirmed is like rules.NotConfirmed. A timeout carries no diagnosis, so it also suggests the likely causes.
+func notConfirmed(cause error) error {
+	err := rules.NotConfirmed(cause)
+	if errors.Is(cause, context.DeadlineExceeded) {
+		err.Text += "; if this lasts, the store may be down or lack a standby, which pawl check shows"
+	}
+	return err
 }

@@ -52,7 +52,7 @@ func (g *Gate) verifyRequest(ctx context.Context, r Request) (rules.Target, erro
 		return g.verifier.Verify(ctx, token)
 	})
 	if driver.ClassOf(err) == driver.ErrUnavailable {
-		err = rules.NotConfirmed(err) // the verifier's keys are unavailable, so the caller should retry
+		err = notConfirmed(err) // the verifier's keys are unavailable, so the caller should retry
 	}
 	if driver.ClassOf(err) == driver.ErrRefused {
 		err = fmt.Errorf("%w; %s", err, checkStatusAdvice(ctx))

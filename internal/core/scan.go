@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/auditlog"
 )
 
 // This file supports lists whose filter has no index. If the store applied such a filter, one statement could read the
@@ -71,7 +71,7 @@ func FindAll(ctx context.Context, store driver.Store, ids []driver.OperationID) 
 // AuditLogEntries returns the entries of a store's audit log, newest first. An error ends the sequence.
 func AuditLogEntries(ctx context.Context, store driver.Store) iter.Seq2[driver.AdminEntry, error] {
 	return func(yield func(driver.AdminEntry, error) bool) {
-		log, err := rules.AdminLogOf(store)
+		log, err := auditlog.AdminLogOf(store)
 		for filter := (driver.AdminFilter{Limit: 250}); err == nil; {
 			var page driver.Page[driver.AdminEntry]
 			if page, err = log.AdminLog(ctx, filter); err != nil {

@@ -89,12 +89,12 @@ func TestCase_CA21_OnlyTheOwnersTokenCounts(t *testing.T) { // [O1]
 	old := o.admit(true)
 	task := o.recover()
 	before := o.row(task.Operation.ID)
-	half, other := len(task.Token)/2, rules.Token("A")
+	half, other := len(task.Token)/2, core.Token("A")
 	if task.Token[half:half+1] == other {
 		other = "B"
 	}
 	for name, c := range map[string]struct {
-		token rules.Token
+		token core.Token
 		want  string
 	}{
 		"no token":         {"", "not found"},

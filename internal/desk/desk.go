@@ -35,6 +35,7 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/storemsg"
 )
 
 // A Desk manages the approval requests in one store under a fixed set of approval rules.
@@ -114,7 +115,7 @@ func (d *Desk) Guard(ctx context.Context) error {
 	if added := d.kindsNotIn(guarded); len(added) > 0 {
 		d.gate.Logger().InfoContext(ctx, "pawl: these kinds now require approval", "kinds", added)
 	}
-	if len(guarded) == 0 && rules.MayBeInUse(d.gate.Store().Operations(ctx, driver.Filter{Limit: 1})) {
+	if len(guarded) == 0 && storemsg.MayBeInUse(d.gate.Store().Operations(ctx, driver.Filter{Limit: 1})) {
 		d.gate.Logger().InfoContext(ctx, "pawl: approvals are enabled, so the store needs Pawl 0.2 or later")
 	}
 	return d.requireCounting(ctx)

@@ -136,7 +136,7 @@ func (d *Desk) matchesQuery(query listQuery, known driver.Known) bool {
 		// digits would often contain a ticket number by chance.
 		inJSON := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(word)
 		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != req.ID.String() &&
-			!rules.ContainsAmount(req.Intent.Details, word) {
+			!ContainsAmount(req.Intent.Details, word) {
 			return false
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/storehint"
 )
 
 // A Request is the input to Ask. It describes one action that needs approval.
@@ -92,7 +93,7 @@ func (d *Desk) submitUnlessRanAsKey(ctx context.Context, req *driver.Request, us
 	}
 	r, _ := d.rules.ruleFor(req.Intent)
 	if r.PerDay == 0 {
-		withKey := rules.WithKeyRead(ctx, rules.KeyOperationID(&d.identity, req))
+		withKey := storehint.WithKeyRead(ctx, rules.KeyOperationID(&d.identity, req))
 		if known, err := d.applyStepAndEmit(withKey, req.ID, decideWith(nil)); !errors.Is(err, errNeedsKey) {
 			return known, err
 		}

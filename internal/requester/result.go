@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -90,7 +91,7 @@ func (r Request) errorOf(review Review, isRevoked bool) error {
 	if err != nil {
 		return err
 	}
-	intent, err := rules.Encode(r.Intent)
+	intent, err := intentjson.Encode(r.Intent)
 	if err != nil {
 		return err
 	}

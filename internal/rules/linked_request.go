@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -56,20 +55,6 @@ func KeyBlocksRequest(store *driver.Identity, request *driver.Request, key drive
 // KeyOperationID returns the ID that a request's action has if its requester uses the request's ID as a key.
 func KeyOperationID(store *driver.Identity, request *driver.Request) driver.OperationID {
 	return OperationID(store.Secret, driver.Use{Name: request.Use.Name}, request.For)
-}
-
-type keyReadKey struct{}
-
-// WithKeyRead tells a store that the caller of Consider also needs the records under id, which it reads separately
-// unless the store sets driver.Known.Key.
-func WithKeyRead(ctx context.Context, id driver.OperationID) context.Context {
-	return context.WithValue(ctx, keyReadKey{}, id)
-}
-
-// WantedKey returns the ID from [WithKeyRead], or false if ctx has none.
-func WantedKey(ctx context.Context) (driver.OperationID, bool) {
-	id, ok := ctx.Value(keyReadKey{}).(driver.OperationID)
-	return id, ok
 }
 
 // MarkUnused adds to the ErrNotFound of a status read that the ID is still in use. For a grant, the caller has a

@@ -16,16 +16,7 @@ const (
 
 	// SlotReuseWindow is how long a retry with the same request ID reuses its quota slot instead of consuming another.
 	SlotReuseWindow = time.Minute
-
-	// QuotasEnabledMessage is the message that a store logs when RequireCounting has locked out older versions.
-	QuotasEnabledMessage = "pawl: per_day and only_asker are enabled, so the store needs Pawl 0.3 or later"
 )
-
-// MayBeInUse reports whether a store's list of operations has any, or couldn't be read. A store without operations is
-// new, so the versions of Pawl that it requires aren't worth a log message.
-func MayBeInUse(operations driver.Page[driver.Operation], err error) bool {
-	return err != nil || len(operations.Items) > 0
-}
 
 // CheckQuotaSlot validates a request for a quota slot, without checking whether a slot is available. It returns
 // ErrInvalid if the quota's size or period is out of range, and ErrMisconfigured if p is for another store.

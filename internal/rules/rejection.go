@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 // This file determines the response to a request that didn't create an operation. A store reports only that it inserted
@@ -106,11 +107,11 @@ func newLifetimeError(s driver.SignedGrant, limits driver.GrantLimits) error {
 	if lifetime > limits.MaxGrantLifetime {
 		return Refused(ReasonLifetime,
 			"the grant lasts for %v; at most %v are allowed",
-			DurationText(lifetime), DurationText(limits.MaxGrantLifetime))
+			timetext.DurationText(lifetime), timetext.DurationText(limits.MaxGrantLifetime))
 	}
 	return Refused(ReasonLifetime,
 		"the grant lasts for %v, and at most %v were allowed when it was issued; sign it again with the same ID",
-		DurationText(lifetime), DurationText(maxLifetimeAt(limits, s.IssuedAt)))
+		timetext.DurationText(lifetime), timetext.DurationText(maxLifetimeAt(limits, s.IssuedAt)))
 }
 
 // explainUsed handles a request whose operation ID already exists. It returns op if the request is a retry of the one

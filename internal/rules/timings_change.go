@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"context"
-	"log/slog"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -36,14 +34,4 @@ func (a TimingsChange) Epoch(current driver.Epoch, now time.Time) (next driver.E
 		return current, false
 	}
 	return driver.Epoch{Number: current.Number, Since: since}, true // [P5]
-}
-
-// WarnGrantCutoff logs a warning that, after a change of timings, the store rejects external grants issued before
-// e.Since.
-func WarnGrantCutoff(ctx context.Context, log *slog.Logger, e driver.Epoch) {
-	log.WarnContext(ctx, "pawl: with the new timings, a grant whose operation was deleted could be used again, "+
-		"so the store now rejects grants that other issuers signed earlier; "+
-		"if such a grant hasn't expired and is still needed, "+
-		"have its issuer sign it again with the same ID; keys and the store's own grants aren't affected",
-		"issued_before", e.Since.UTC().Format(time.RFC3339Nano))
 }

@@ -81,8 +81,8 @@ func NewLocalBackend(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk,
 			KeepsKeysFor: time.Hour, ClockDifference: time.Minute,
 		}
 	}
-	names := rules.SettingNames{CallTimeout: audience.Text{Go: "Timeout", Command: "--timeout"}.For(audience.Of(ctx))}
-	if err := rules.CheckKindTimings(access.TimingsOf(gate), kindTimings, names); err != nil {
+	names := core.SettingNames{CallTimeout: audience.Text{Go: "Timeout", Command: "--timeout"}.For(audience.Of(ctx))}
+	if err := core.CheckKindTimings(access.TimingsOf(gate), kindTimings, names); err != nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
 	for _, kind := range o.kinds() {

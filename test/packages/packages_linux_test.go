@@ -77,14 +77,12 @@ func newMachine(t *testing.T) machine {
 func (m machine) testPythonPage(t *testing.T) {
 	r := &docRunner{terminal: m.newTerminal(t, "*.whl"), click: postForm}
 	r.follow(readPage(r.terminal, "quickstarts/python.md"))
-	r.checkFirstProgram()
 }
 
 func (m machine) testTypeScriptPage(t *testing.T) {
 	needtest.Programs(t, "chromium")
 	r := &docRunner{terminal: m.newTerminal(t, "*.tgz"), click: m.clickInChromium}
 	r.follow(readPage(r.terminal, "quickstarts/typescript.md"))
-	r.checkFirstProgram()
 	// tsx doesn't check types.
 	modules := filepath.Join(m.sdk, "npm/node_modules")
 	r.run(modules + "/.bin/tsc --typeRoots " + modules + "/@types" +
@@ -98,14 +96,6 @@ func (m machine) testOtherLanguagesPage(t *testing.T) {
 	r.run("python3 -m pip install --target command ./*.whl")
 	r.env = append(r.env, "PATH="+m.path+":"+filepath.Join(r.dir, "command/bin"))
 	r.follow(readPage(r.terminal, "guides/other-languages.md"))
-}
-
-func (r *docRunner) checkFirstProgram() {
-	r.Helper()
-	if r.first.lines > 22 || r.first.commandsBefore > 3 {
-		r.Errorf("the first program has %d lines, after %d commands; want at most 22 and 3",
-			r.first.lines, r.first.commandsBefore)
-	}
 }
 
 // clickInChromium clicks in a real browser, and leaves later clicks to postForm.

@@ -25,8 +25,6 @@ type docRunner struct {
 	signInURL  string // its link
 	requestURL string // the last link to a request
 	commands   int    // how many have run
-
-	first struct{ lines, commandsBefore int } // of the first program
 }
 
 var (
@@ -61,10 +59,6 @@ func (r *docRunner) follow(text string) {
 			r.stop(r.services[len(r.services)-1], syscall.SIGINT)
 			r.services = r.services[:len(r.services)-1]
 		case language != "":
-			if r.first.lines == 0 {
-				r.first.lines = strings.Count(block, "\n")
-				r.first.commandsBefore = r.commands
-			}
 			r.write(file, r.withPort(regexp.MustCompile("(?m)^"+indent).ReplaceAllString(block, "")))
 		default:
 			for _, part := range regexp.MustCompile(`(?m)^ *\$ `).Split(block, -1)[1:] {

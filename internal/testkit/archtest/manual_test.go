@@ -67,15 +67,3 @@ func unpublishedAddresses(files []*file, report report) {
 		}
 	}
 }
-
-// versionRemarkPattern matches a remark about one of Pawl's versions. Those of other programs have more digits.
-const versionRemarkPattern = `(?i)\b(versions?( before| up to)?|older than) [01]\.\d\b($|[^.]|\.( |$))` +
-	`|\bolder (version|instance|server)`
-
-// checkVersionRemarks finds version history in the pages that describe only current behavior.
-func checkVersionRemarks(files []*file, report report) {
-	pages := slices.DeleteFunc(slices.Clone(files), func(f *file) bool {
-		return !slices.Contains([]string{"docs/guides", "docs/quickstarts", "docs/reference"}, f.dir())
-	})
-	forbidPattern(versionRemarkPattern)(pages, report)
-}

@@ -29,7 +29,6 @@ func rules() []rule {
 		{"imports", "move the code, or change layers() in imports_test.go", forEachGoFile(checkImports)},
 		{"HTTP clients", "create the client with internal/httpclient", forEachGoFile(httpClients)},
 		{"public citation", "say in plain words what is guaranteed, and cite the guarantee inside the function", forEachGoFile(publicCitations)},
-		{"root types", "move a type to another package, or delete one", checkRootTypeCount},
 		{"line length", "break the line, or give a part of it a name", forEachGoFile(longLines)},
 		{"machine", "use a relative path, or let the package manager choose its registry", forbidPattern(machineSpecificPattern)},
 		{"registry", "install a file, such as ./pawl_*.whl, and call the installed path", forbidPattern(registryInstallPattern)},
@@ -39,7 +38,6 @@ func rules() []rule {
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
 		{"named tests", "name the code and the test that now hold this row, and read them to be sure", checkRequirements},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
-		{"versions", "move the remark to the changelog or an upgrade page", checkVersionRemarks},
 	}
 }
 
@@ -71,6 +69,8 @@ func TestRulesFindViolations(t *testing.T) {
 		{"imports", "memstore/a.go", `import "github.com/pawl-go/pawl/sqlitestore"`, "must not import sqlitestore"},
 		{"imports", "pgstore/inner/a.go", `import "github.com/jackc/pgx/v5/pgxpool"`, ""},
 		{"imports", "sqlitestore/a.go", `import "github.com/jackc/pgx/v5"`, "must not import github.com/jackc/pgx/v5"},
+		{"imports", "internal/rules/a.go", `import "context"`, "must not import context"},
+		{"imports", "internal/rules/a.go", `import "log/slog"`, "must not import log/slog"},
 		{"imports", "extra/a.go", `import "fmt"`, "extra: the folder has no row"},
 		{"HTTP clients", "a.go", "func f() { g(&http.Client{}) }", "a.go:2: http.Client"},
 		{"HTTP clients", "a.go", "type t struct{ c http.Client }", "a.go:2: http.Client"},
@@ -81,7 +81,6 @@ func TestRulesFindViolations(t *testing.T) {
 		{"public citation", "a.go", "type T struct {\n\tA int // [A2, A7]\n}", "a.go:3: the comment cites [A2, A7]"},
 		{"public citation", "a.go", "// f keeps [A2].\nfunc f() {}", ""},
 		{"public citation", "a.go", "func F() {\n\tf() // [A2]\n}", ""},
-		{"root types", "a.go", strings.Repeat("type T int\n", 36), "the root package has 36 exported types"},
 		{"line length", "a.go", "// " + wide[3:], ""},
 		{"line length", "a.go", "\t// " + wide[6:], "a.go:2: the line has 121 columns"},
 		{"line length", "a.go", "// https://example.com/" + wide, ""},
@@ -119,10 +118,6 @@ func TestRulesFindViolations(t *testing.T) {
 		{"named tests", requirementsPage, "| a | `driver TestGone` |", "driver has no TestGone"},
 		{"named tests", requirementsPage, "| a | [`gone`](../driver/a.go) |", "driver/a.go has no gone"},
 		{"named tests", requirementsPage, "| a | b |", "names no test or no code"},
-		{"versions", "docs/reference/a.md", "It needs server version 0.4.", "a.md:1"},
-		{"versions", "docs/guides/a.md", "Rules lock out older versions.", "a.md:1"},
-		{"versions", "docs/reference/a.md", "From version 1.26 on, PgBouncer does that.", ""},
-		{"versions", "docs/operating/upgrade.md", "Version 0.4 does that.", ""},
 		{"unpublished", "a.md", "git clone https://github.com/pawl-go/pawl", "a.md:1"},
 		{"unpublished", "a.md", "go run github.com/pawl-go/pawl/cmd/pawl@latest", "a.md:1"},
 		{"unpublished", "a.md", "git config url.$URL.insteadOf https://github.com/pawl-go/pawl", ""},

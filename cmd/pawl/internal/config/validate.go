@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/service"
@@ -146,5 +147,5 @@ func (k Kind) validateTimings() error {
 			"set atomic_keys, same_parameters, keeps_keys_for, and clock_difference, " +
 			"or remove the section if any of them doesn't apply")
 	}
-	return rules.CheckKindTimings(timings.Timings{}.Filled(), k.Timings(), rules.SettingNamesFor(audience.Command))
+	return core.CheckKindTimings(timings.Timings{}.Filled(), k.Timings(), core.SettingNamesFor(audience.Command))
 }

@@ -13,7 +13,7 @@ import (
 	yaml "go.yaml.in/yaml/v4"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -114,7 +114,7 @@ func (c *Config) checkNode(n *yaml.Node, t reflect.Type, name string) (problems 
 			problems = append(problems, c.checkNode(item, t.Elem(), "an item of "+name)...)
 		}
 	case t == reflect.TypeFor[time.Duration]():
-		d, ok := rules.ParseDuration(n.Value)
+		d, ok := timetext.ParseDuration(n.Value)
 		if !ok || d < 0 {
 			return mustBe("a duration, such as 10s, with the unit s, m, h, or d, and not negative")
 		}

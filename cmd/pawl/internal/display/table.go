@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/timetext"
 )
 
 // A Table is a list of rows. A nil row prints an empty line and resets the column alignment.
@@ -62,7 +62,7 @@ func formatCell(value any) string {
 	case time.Time:
 		value = v.UTC().Format("2006-01-02 15:04:05.000 UTC")
 	case time.Duration:
-		value = rules.DurationText(v.Round(time.Second))
+		value = timetext.DurationText(v.Round(time.Second))
 	case json.RawMessage:
 		value = string(v)
 	case []byte:

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storemove"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -45,7 +45,7 @@ func (m meta) storeID() [16]byte { return driver.StoreIDOf(m.realm, [32]byte(m.s
 // openSource checks the file, takes its write lock, and reads its metadata. The caller must call close.
 func openSource(ctx context.Context, path string) (*source, error) {
 	facts, err := sqlitestore.Inspect(ctx, path)
-	if err != nil && !errors.Is(err, rules.ErrSealed) {
+	if err != nil && !errors.Is(err, storemove.ErrSealed) {
 		return nil, driver.Errorf(driver.ClassOf(classify(err)), "--from must be an existing store: %w", err)
 	}
 	if len(facts.Problems) > 0 {
@@ -201,7 +201,7 @@ func (s *source) applicationTables() (names []string, _ error) {
 // because an instance that found none could create an empty store.
 func (s *source) commitSeal(ctx context.Context, moveID, location string) error {
 	text, err := json.Marshal(seal{
-		Former:  []sealMessage{{Before: rules.StoreMovedMessage(location)}},
+		Former:  []sealMessage{{Before: storemove.StoreMovedMessage(location)}},
 		MovedTo: location,
 		MoveID:  moveID,
 		Saved:   s.meta.timingsJSON,

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -228,7 +229,7 @@ func (s *mockProvider) execute(ctx context.Context) (op pawl.Operation, err erro
 	r := pawl.Request{
 		Under:  pawl.Key("trial"),
 		Caller: pawl.Caller{Principal: "trial"},
-		Intent: rules.RawIntent{Record: s.exampleIntent()},
+		Intent: intentjson.RawIntent{Record: s.exampleIntent()},
 	}
 	t := h.TimingsOn(store.Identity().Timings)
 	for pass := range dryRunPasses {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/nearest"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
@@ -175,7 +176,7 @@ func (m *problems) checkTryLater(p *Provider) {
 	m.check(later.Pause <= time.Hour && later.Pause < later.For,
 		"try_later.pause must be at most 1h, and less than try_later.for")
 	h := p.handler(dryRunKind)
-	fits := func() bool { return rules.TimingsAreValid(h.TimingsOn(timings.Timings{}.Filled())) }
+	fits := func() bool { return core.TimingsAreValid(h.TimingsOn(timings.Timings{}.Filled())) }
 	if !fits() {
 		m.check(false, "try_later.for is the call window, and must have room for a call and its recovery: %s",
 			nearest.Advice([]nearest.Setting{{Name: "it", Value: &h.CallFor}}, fits))

@@ -16,9 +16,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/partialerr"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/secret"
 	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storemsg"
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -64,7 +67,7 @@ func (a Address) chosenSchema() string {
 // Inspect reports an existing store's guarantees, settings, and problems, without opening it for use. If it can't
 // count the unsettled operations, it only adds a warning.
 func (a Address) Inspect(ctx context.Context) (driver.Facts, error) {
-	facts, err := a.inspect(rules.WithoutCounts(ctx))
+	facts, err := a.inspect(storehint.WithoutCounts(ctx))
 	if err != nil {
 		return facts, err
 	}
@@ -88,7 +91,7 @@ func (a Address) inspect(ctx context.Context) (facts driver.Facts, err error) {
 		facts, err = pgstore.Inspect(ctx, a.URL, &pgstore.Options{Schema: a.chosenSchema()})
 	}
 	if err == nil && facts.Guarantee == "" && facts.Problems == nil {
-		err = driver.Errorf(driver.ErrMisconfigured, "%s", rules.NoStoreMessage("the "+location))
+		err = driver.Errorf(driver.ErrMisconfigured, "%s", storemsg.NoStoreMessage("the "+location))
 	}
 	return facts, err
 }
@@ -115,7 +118,7 @@ func (a Address) With(ctx context.Context, do func(driver.Store) error) error {
 }
 
 func (a Address) checkUsable(ctx context.Context) error {
-	facts, err := a.inspect(rules.WithoutCounts(ctx))
+	facts, err := a.inspect(storehint.WithoutCounts(ctx))
 	if err == nil && len(facts.Problems) > 0 {
 		err = driver.Errorf(driver.ErrMisconfigured, "the store can't be used: %s", strings.Join(facts.Problems, "; "))
 	}
@@ -149,7 +152,7 @@ func (a Address) open(ctx context.Context, mustExist bool, do func(driver.Store)
 		_ = s.Close() // the first error is more useful
 		return err
 	}
-	return rules.WrapPartial("the command has done its work", s.Close())
+	return partialerr.WrapPartial("the command has done its work", s.Close())
 }
 
 func (a Address) postgresOptions(mustExist bool) *pgstore.Options {

@@ -1,11 +1,10 @@
-package rules
+// Package storemove has what the stores need to recognize the two ends of a move from SQLite to PostgreSQL.
+package storemove
 
 import (
 	"errors"
 	"math"
 )
-
-// This file has what the stores need to recognize the two ends of a move from SQLite to PostgreSQL.
 
 // ReservedVersion is the schema version of a PostgreSQL store whose rows haven't arrived yet. No version of Pawl
 // supports it, so no instance can use the store, or create an empty one in its place [A15].

@@ -1,4 +1,4 @@
-package rules_test
+package intentjson_test
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/intentjson"
 )
 
 type (
@@ -97,7 +97,7 @@ func TestEncodeRejectsLostData(t *testing.T) { // [A5]
 		"a number that is rounded":   {wrapper{int64(1<<53 + 1)}, "string"},
 		"invalid UTF-8":              {wrapper{"\xff"}, "UTF-8"},
 	} {
-		_, err := rules.Encode(c.intent)
+		_, err := intentjson.Encode(c.intent)
 		if !errors.Is(err, driver.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want ErrInvalid with %q", name, err, c.want)
 		}
@@ -172,9 +172,9 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		"an intent that is a handler": {selfHandler{"12345"}, "fields=[url]"},
 	} {
 		var log bytes.Buffer
-		var warnings rules.OmittedFieldWarnings
+		var warnings intentjson.OmittedFieldWarnings
 		for range 2 {
-			if _, err := rules.Encode(c.intent); err != nil {
+			if _, err := intentjson.Encode(c.intent); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 			warnings.Log(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), c.intent)
@@ -191,8 +191,8 @@ func TestBranchingCycleIsRejectedWithoutALongSearch(t *testing.T) {
 	type node struct{ Children []*node }
 	root := &node{}
 	root.Children = []*node{root, root}
-	new(rules.OmittedFieldWarnings).Log(t.Context(), slog.Default(), wrapper{root})
-	if _, err := rules.Encode(wrapper{root}); !errors.Is(err, driver.ErrInvalid) {
+	new(intentjson.OmittedFieldWarnings).Log(t.Context(), slog.Default(), wrapper{root})
+	if _, err := intentjson.Encode(wrapper{root}); !errors.Is(err, driver.ErrInvalid) {
 		t.Errorf("got %v, want ErrInvalid", err)
 	}
 }

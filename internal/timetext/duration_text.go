@@ -1,4 +1,5 @@
-package rules
+// Package timetext formats durations for messages, and parses the durations and times that users enter.
+package timetext
 
 import (
 	"fmt"

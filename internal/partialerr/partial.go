@@ -1,4 +1,5 @@
-package rules
+// Package partialerr reports which steps of a failed call have already taken effect.
+package partialerr
 
 // PartialError is the error of a multi-step call that failed after some steps had taken effect. It has the class of
 // Err.

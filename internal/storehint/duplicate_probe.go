@@ -1,4 +1,6 @@
-package rules
+// Package storehint has the context values that tell a store what else its caller needs, or doesn't need. A hint only
+// saves work, so a store can ignore it.
+package storehint
 
 import "context"
 

@@ -1,4 +1,6 @@
-package rules
+// Package auditlog builds and reads the audit log entries of all stores. The store sets an entry's time when it writes
+// it [L1].
+package auditlog
 
 import (
 	"context"
@@ -10,15 +12,14 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/timings"
 )
-
-// This file builds the audit log entries for all stores. The store sets an entry's time when it writes it [L1].
 
 // ErasureEntry returns the audit log entry for erasing op's data. So that the log doesn't preserve that data, the entry
 // identifies op only by its ID, its kind, and a keyed hash of its tenant.
 func ErasureEntry(ctx context.Context, store driver.Identity, op driver.Operation) driver.AdminEntry {
-	e := driver.NewAdminEntry(ctx, AdminErase)
+	e := driver.NewAdminEntry(ctx, rules.AdminErase)
 	e.Operation = op.ID
 	e.Kind = op.Intent.Kind
 	e.TenantHash = store.HashTenant(op.Caller.Tenant)
@@ -27,7 +28,7 @@ func ErasureEntry(ctx context.Context, store driver.Identity, op driver.Operatio
 
 // ReleaseEntry returns the audit log entry for releasing a kind, which lets it run without an approval request again.
 func ReleaseEntry(ctx context.Context, kind string) driver.AdminEntry {
-	e := driver.NewAdminEntry(ctx, AdminRelease)
+	e := driver.NewAdminEntry(ctx, rules.AdminRelease)
 	e.Kind = kind
 	return e
 }
@@ -41,7 +42,7 @@ func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string
 			changes = append(changes, fmt.Sprintf(changeFormat, name, from[name], to[name]))
 		}
 	}
-	e := driver.NewAdminEntry(ctx, AdminTimings)
+	e := driver.NewAdminEntry(ctx, rules.AdminTimings)
 	e.Change = strings.Join(append(changes, others...), changeSeparator)
 	return e
 }

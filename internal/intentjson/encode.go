@@ -1,0 +1,43 @@
+// Package intentjson encodes an application's Go value as an intent, and detects the data that JSON would lose.
+package intentjson
+
+import (
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// A RawIntent is an intent whose details are already encoded as JSON. [Encode] returns its Record without
+// validation, so Record must come from [rules.NewIntent] or the store.
+type RawIntent struct{ Record driver.Intent }
+
+// Kind returns the intent's kind.
+func (i RawIntent) Kind() string { return i.Record.Kind }
+
+// MarshalJSON returns the details.
+func (i RawIntent) MarshalJSON() ([]byte, error) { return []byte(i.Record.Details), nil }
+
+// Encode converts an application's intent to its stored form. It returns the zero Intent for nil, and ErrInvalid for a
+// typed nil, or a value that can't be encoded or would lose data.
+func Encode(i interface{ Kind() string }) (driver.Intent, error) {
+	if i == nil {
+		return driver.Intent{}, nil
+	}
+	if rules.IsNil(i) {
+		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent is a nil %T", i)
+	}
+	if raw, ok := i.(RawIntent); ok {
+		return raw.Record, nil
+	}
+	// Reject invalid UTF-8. encoding/json would silently replace it, and the action would run with altered details.
+	details, err := jsonv2.Marshal(i, IntentOptions(), jsontext.AllowInvalidUTF8(false))
+	if err == nil {
+		err = checkOmittedFields(i, i.Kind())
+	}
+	if err != nil {
+		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent %T can't be written as JSON: %w", i, err)
+	}
+	return rules.NewIntent(i.Kind(), details)
+}
