@@ -32,7 +32,7 @@ func TestManual_Transcripts(t *testing.T) {
 		"operating/monitor.md": "pawl migrate; " +
 			"pawl issue ticket-42 --by bob --for alice --kind credit.create --details '{}'; " +
 			"pawl task admit --grant ticket-42 --for alice",
-		"operating/upgrade.md": `cat > pawl.yaml <<END
+		"operating/upgrade-older-versions.md": `cat > pawl.yaml <<END
 store: sqlite:pawl.db
 credentials:
   app: {token_file: bob.token, rights: [execute, on_behalf, approve]}
@@ -52,7 +52,7 @@ pawl migrate`,
 
 func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
 	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/operating/production-checklist.md")
-	for line := range strings.Lines(strings.Join(blocksIn(t, "operating/upgrade.md", "diff"), "")) {
+	for line := range strings.Lines(strings.Join(blocksIn(t, "operating/upgrade-older-versions.md", "diff"), "")) {
 		if added, ok := strings.CutPrefix(line, "+"); ok && !strings.Contains(tested, strings.TrimSpace(added)) {
 			t.Errorf("no other page has %s", added)
 		}

@@ -172,18 +172,16 @@ func TestManual_Sessions(t *testing.T) {
 	t.Parallel()
 	const grant = "pawl migrate; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
 	for page, before := range map[string]string{
-		"reference/audit.md":         grant + "; pawl retain-keys http.request 24h",
-		"guides/notifications.md":    "pawl migrate",
-		"guides/approvers.md":        "pawl migrate",
-		"reference/signed-grants.md": "pawl keys create grants.keys",
-		"reference/sqlite.md":        "true",
-		"reference/timings.md":       "pawl migrate",
+		"reference/audit.md":      grant + "; pawl retain-keys http.request 24h",
+		"guides/notifications.md": "pawl migrate",
+		"guides/approvers.md":     "pawl migrate",
+		"reference/sqlite.md":     "true",
+		"reference/timings.md":    "pawl migrate",
 	} {
 		t.Run(page, func(t *testing.T) {
 			d := newGuideDir(t)
 			d.run(before)
-			substitutions := strings.NewReplacer("/var/lib/billing/", "",
-				"FV7HBWN347XE", `"$(pawl keys list grants.keys | grep ' old ' | cut -d ' ' -f 1)"`)
+			substitutions := strings.NewReplacer("/var/lib/billing/", "")
 			for _, block := range blocksIn(t, page, "", "sh") {
 				if strings.Contains(block, "kubectl") { // needs a cluster
 					continue
@@ -240,14 +238,17 @@ func TestHTTPPageMatchesResponses(t *testing.T) {
 func TestObservationsPage(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
+	// Like the application in configure.md, this credential has no principal.
+	d.write("pawl.yaml", `{store: "sqlite:pawl.db", listen: "127.0.0.1:0",
+  credentials: {app: {token_file: bob.token, rights: [execute, on_behalf, evidence]}}}`)
 	d.start()
 	d.setenv("PAWL_TOKEN", "the-token-of-the-reader")
 	task := d.run("pawl task admit --server " + d.url +
-		` --key k --kind refund.create --details '{"order": "1187", "amount": "250.00"}'`)
+		` --for ann --key k --kind refund.create --details '{"order": "1187", "amount": "250.00"}'`)
 	d.setenv("OPERATION", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(task))
 	d.setenv("PAWL_SERVER", d.url)
 	d.run(strings.Join(blocksIn(t, "reference/observations.md", "sh"), "\n"))
-	if status := d.run("pawl status $OPERATION --server " + d.url); !strings.Contains(status, "re_1") {
+	if status := d.run("pawl status $OPERATION --for ann --server " + d.url); !strings.Contains(status, "re_1") {
 		t.Errorf("the observation didn't settle the operation:\n%s", status)
 	}
 }

@@ -1,4 +1,4 @@
-// An ASP.NET Core endpoint that credits an order once for each signed grant. docs/guides/signed-grants.md explains
+// An ASP.NET Core endpoint that credits an order once for each signed grant. docs/guides/other-languages.md explains
 // how to generate PawlClient.cs and run this example.
 
 using System.Diagnostics;

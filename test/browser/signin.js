@@ -11,7 +11,7 @@ import { front, listen, newPage, says, screenshot, start } from "./browser.js";
 
 const pawl = resolve("pawl");
 execFileSync("go", ["build", "-buildvcs=false", "-ldflags=-s -w", "-o", pawl, "./cmd/pawl"], { cwd: process.env.REPOSITORY });
-const guide = readFileSync(process.env.REPOSITORY + "/docs/guides/console.md", "utf8");
+const guide = readFileSync(process.env.REPOSITORY + "/docs/reference/identity-providers.md", "utf8");
 const example = key => [...guide.matchAll(/```yaml\n(.*?)```/gs)].map(m => m[1]).find(text => text.includes(key));
 const secret = "0123456789abcdef0123456789abcdef";
 

@@ -50,7 +50,8 @@ func TestASPNETExampleUsesAGrantOnce(t *testing.T) {
 		must.Succeed(t, os.MkdirAll(filepath.Join(clone, path.Dir(file)), 0o700))
 		copyFile(t, filepath.Join(clone, file), "../../"+file)
 	}
-	script := strings.Replace(guideBlock(t, "openapi2csclient"), "npx --yes nswag@14", "nswag", 1)
+	generate := manualBlock(t, "reference/http.md", "openapi2csclient")
+	script := strings.Replace(generate, "npx --yes nswag@14", "nswag", 1)
 	s.run(t, clone, env, "sh", "-ec", script)
 
 	playOnTwoServers(t, releasedtest.BuildCurrent(t), language{}, func(w *fixture, serverURL string) instance {

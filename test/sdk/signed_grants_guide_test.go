@@ -16,49 +16,40 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/servetest"
 )
 
-// guideBlock returns the first block in the guide to signed grants that contains text.
-func guideBlock(t *testing.T, text string) string {
+// manualBlock returns the first block in a page of the manual that contains text, without its indentation.
+func manualBlock(t *testing.T, path, text string) string {
 	t.Helper()
-	page := read(t, "../../docs/guides/signed-grants.md")
-	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		if strings.Contains(block[1], text) {
-			return block[1]
+	page := read(t, "../../docs/"+path)
+	for _, block := range regexp.MustCompile("(?s)( *)```\\w*\n(.*?) *```").FindAllStringSubmatch(page, -1) {
+		if strings.Contains(block[2], text) {
+			return regexp.MustCompile("(?m)^"+block[1]).ReplaceAllString(block[2], "")
 		}
 	}
-	t.Fatalf("the guide has no block with %q", text)
+	t.Fatalf("%s has no block with %q", path, text)
 	return ""
+}
+
+func guideBlock(t *testing.T, text string) string {
+	t.Helper()
+	return manualBlock(t, "guides/signed-grants.md", text)
 }
 
 func TestSignedGrantsGuide(t *testing.T) {
 	t.Parallel()
 	s := requireTools(t)
 	binary := releasedtest.BuildCurrent(t)
-	for name, application := range map[string]string{
-		pythonSync: s.python + " credit.py",
-		typescript: "node credit.mjs",
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s.followSignedGrantsGuide(t, binary, application)
-		})
-	}
-}
-
-func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string) {
 	dir := s.newProject(t)
-	s.linkModules(t, dir, "jose", "@types")
+	s.linkModules(t, dir, "jose")
 	for name, text := range map[string]string{
 		"keys.mjs": "generateKeyPair", "pawl.yaml": "grant_issuers", "sign.mjs": "SignJWT",
-		"credit.py": "@pawl.action", "credit.mts": "new Pawl()",
+		"credit.py": "@pawl.action",
 	} {
 		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte(guideBlock(t, text)), 0o600))
 	}
-	s.run(t, dir, nil, filepath.Join(s.nodeModules, ".bin/tsc"),
-		"--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "credit.mts")
 	env := []string{"PATH=" + filepath.Dir(binary) + ":" + filepath.Dir(s.node) + ":/usr/bin:/bin"}
 	shell := func(script string) string { return s.run(t, dir, env, "sh", "-ec", script) }
 
-	realm := shell(guideBlock(t, "node keys.mjs") + "{\n" + guideBlock(t, "pawl migrate") + "} >log 2>&1; echo $REALM")
+	realm := shell("{\n" + guideBlock(t, "pawl migrate") + "} >log 2>&1; echo $REALM")
 	env = append(env, "REALM="+strings.TrimSpace(realm))
 	if report := shell("pawl check --config pawl.yaml"); strings.Contains(report, "warning") {
 		t.Errorf("the configuration gets a warning:\n%s", report)
@@ -70,7 +61,7 @@ func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string)
 	shell(strings.Replace(guideBlock(t, "cat > ticket-42.json"), "$(date +%s)", fmt.Sprint(acceptsFrom.Unix()), 1))
 
 	var script, want strings.Builder
-	for _, text := range []string{"$ export PAWL_SERVER", "$ pawl history", "$ sed", "| pawl revoke"} {
+	for _, text := range []string{"$ export PAWL_SERVER", "$ export PAWL_TOKEN", "| pawl revoke", "$ pawl history"} {
 		for line := range strings.Lines(guideBlock(t, text)) {
 			if command, ok := strings.CutPrefix(line, "$ "); ok {
 				script.WriteString(command)
@@ -79,7 +70,7 @@ func (s tools) followSignedGrantsGuide(t *testing.T, binary, application string)
 			}
 		}
 	}
-	got := shell(strings.NewReplacer("http://127.0.0.1:7295", server.URL, "python credit.py", application).
+	got := shell(strings.NewReplacer("http://127.0.0.1:7295", server.URL, "python credit.py", s.python+" credit.py").
 		Replace(script.String()))
 	pattern := "^(?s)" + strings.ReplaceAll(regexp.QuoteMeta(want.String()), "…", ".*") + "$"
 	if !regexp.MustCompile(pattern).MatchString(got) {

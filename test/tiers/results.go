@@ -133,7 +133,7 @@ func (all results) summary() string {
 		fmt.Fprintf(&text, "  - %s\n", strings.Replace(topic, needtest.MissingPrefix, "a few tests, because ", 1))
 	}
 	fmt.Fprintln(&text, "  - the linters, the race detector, and most of the simulation")
-	fmt.Fprintln(&text, "To run everything: make test-all long. CONTRIBUTING.md lists what they need.")
+	fmt.Fprintln(&text, "To run everything: make test-all long. docs/internals/testing.md lists what they need.")
 	if len(failed) > 0 {
 		slices.Sort(failed)
 		fmt.Fprintf(&text, "\nFAILED: %s\n", strings.Join(failed, ", "))

@@ -41,7 +41,7 @@ func needMachinePrograms(t *testing.T) {
 func findLibfaketime(t *testing.T) (path string) {
 	found, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
 	if found == nil {
-		needtest.Missing(t, "libfaketime isn't installed; see CONTRIBUTING.md")
+		needtest.Missing(t, "libfaketime isn't installed; see docs/internals/testing.md")
 	}
 	return found[0]
 }

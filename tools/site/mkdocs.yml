@@ -28,7 +28,6 @@ not_in_nav: |
   /docs/guides/monitor.md
   /docs/guides/notices.md
   /docs/guides/resolve-operations.md
-  /docs/reference/packages.md
   /docs/reference/write-a-store.md
 nav:
   - README.md
@@ -44,6 +43,7 @@ nav:
   - Guides:
       - docs/guides/approvals.md
       - docs/guides/console.md
+      - docs/reference/identity-providers.md
       - docs/guides/approvers.md
       - docs/guides/notifications.md
       - docs/guides/write-a-handler.md
@@ -52,7 +52,7 @@ nav:
       - docs/guides/signed-grants.md
       - docs/guides/same-transaction.md
       - docs/guides/providers.md
-      - docs/guides/http-middleware.md
+      - docs/reference/middleware.md
       - docs/guides/web-service.md
       - docs/guides/agent-frameworks.md
       - docs/guides/other-languages.md
@@ -75,17 +75,11 @@ nav:
       - docs/reference/http.md
       - docs/reference/clients.md
       - docs/reference/mcp-proxy.md
-      - docs/reference/middleware.md
-      - docs/reference/requests.md
-      - docs/reference/console.md
-      - docs/reference/notifications.md
       - docs/reference/audit.md
       - docs/reference/handlers.md
       - docs/reference/provider-file.md
       - docs/reference/observations.md
-      - docs/reference/signed-grants.md
       - docs/reference/server.md
-      - docs/reference/identity-providers.md
       - docs/reference/metrics.md
       - docs/reference/timings.md
       - docs/performance.md

@@ -24,7 +24,7 @@ func (s *Server) Pooler(tb testing.TB, dsnOfServer string, settings ...string) s
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
-			needtest.Missing(tb, "pgbouncer isn't in PATH; see CONTRIBUTING.md")
+			needtest.Missing(tb, "pgbouncer isn't in PATH; see docs/internals/testing.md")
 		}
 	}
 	dir, err := os.MkdirTemp(tempRoot(), "pawl-pg-")

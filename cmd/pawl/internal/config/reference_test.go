@@ -166,6 +166,9 @@ func TestPageOfIdentityProviders(t *testing.T) {
 		t.Fatal("the page has no example")
 	}
 	for _, block := range blocks {
+		if strings.Contains(block[1], "console:") || !strings.HasPrefix(block[1], "identity_providers:") {
+			continue // the console's examples need secret files, and have their own tests
+		}
 		c, err := Load(write(t, "store: sqlite:pawl.db\n"+block[1]), nil)
 		if err != nil || len(c.IdentityProviders) != 1 || len(c.Warnings()) > 0 {
 			t.Errorf("the example can't be used: %v %v\n%s", err, c.Warnings(), block[1])
