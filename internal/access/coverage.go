@@ -6,7 +6,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -84,7 +83,7 @@ func (c *coverage) addEarlierChanges(ctx context.Context, store driver.Store) er
 			c.mayLackRowsBefore(e.At)
 			return nil
 		case e.Type == rules.AdminTimings:
-			if kind, retention, ok := auditlog.FormerRetention(e); ok {
+			if kind, retention, ok := rules.FormerRetention(e); ok {
 				c.addRetention(kind, retention, e.At)
 			}
 		}

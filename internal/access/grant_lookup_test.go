@@ -85,8 +85,8 @@ func TestStatusOfAGrantIDCoversOutsideIssuers(t *testing.T) {
 		} {
 			op, err := session.Status(t.Context(), api.Request{Under: api.Under{"grant": c.id}, From: from(c.user)})
 			named := err != nil && strings.Contains(err.Error(), "another issuer has used the same ID")
-			found := err == nil && op.ID != ""
-			if found != c.found || rules.IsUnused(err) != c.unused || named != c.named {
+			if (err == nil) != c.found || (op.ID != "") != c.found ||
+				rules.IsUnused(err) != c.unused || named != c.named {
 				t.Errorf("%s session, %+v: got the operation %q and the error %v", name, c, op.ID, err)
 			}
 		}

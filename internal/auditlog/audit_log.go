@@ -1,5 +1,4 @@
-// Package auditlog builds and reads the audit log entries of all stores. The store sets an entry's time when it writes
-// it [L1].
+// Package auditlog builds the audit log entries for all stores. The store sets an entry's time when it writes it [L1].
 package auditlog
 
 import (
@@ -39,12 +38,24 @@ func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		if from[name] != to[name] {
-			changes = append(changes, fmt.Sprintf(changeFormat, name, from[name], to[name]))
+			changes = append(changes, fmt.Sprintf(rules.ChangeFormat, name, from[name], to[name]))
 		}
 	}
 	e := driver.NewAdminEntry(ctx, rules.AdminTimings)
-	e.Change = strings.Join(append(changes, others...), changeSeparator)
+	e.Change = strings.Join(append(changes, others...), rules.ChangeSeparator)
 	return e
+}
+
+// RetentionEntry returns the audit log entry for a change to a kind's retention period [L1].
+func RetentionEntry(ctx context.Context, kind string, from, to time.Duration) driver.AdminEntry {
+	name := func(retention time.Duration) string {
+		if retention == 0 {
+			return rules.StoreRetention
+		}
+		return retention.String()
+	}
+	return TimingsEntry(ctx, nil, nil,
+		fmt.Sprintf(rules.ChangeFormat, rules.KeyRetentionPrefix+kind, name(from), name(to)))
 }
 
 // AdminLogRetention returns how long a store keeps an audit log entry.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -115,7 +114,7 @@ func (g *Gate) mayHavePurged(ctx context.Context, settledAt, now time.Time) (boo
 			return false, err
 		}
 		read++
-		kind, retention, changed := auditlog.FormerRetention(e)
+		kind, retention, changed := rules.FormerRetention(e)
 		wasShorter := e.Type == rules.AdminTimings && changed && kind == "" && e.At.Sub(settledAt) >= retention
 		if wasShorter || read == maxRetentionEntries {
 			return true, nil

@@ -74,48 +74,54 @@ func (l *linkedKey) timeOutUnderKey() {
 }
 
 func TestKeyWithUnknownOutcomeBlocksItsRequest(t *testing.T) { // [Q16]
-	for unreadable, want := range map[bool]string{false: rules.ReasonUsedAsKey, true: string(driver.ErrUnavailable)} {
-		check := func(t *testing.T, err error) {
-			if got := driver.ReasonOf(err); got != want {
-				t.Errorf("with unreadable=%t, the error is %v; want the reason %q", unreadable, err, want)
-			}
+	testBlockedRequest(t, false, rules.ReasonUsedAsKey)
+}
+
+func TestUnreadableKeyBlocksItsRequest(t *testing.T) { // [Q16]
+	testBlockedRequest(t, true, string(driver.ErrUnavailable))
+}
+
+func testBlockedRequest(t *testing.T, unreadable bool, want string) {
+	check := func(t *testing.T, err error) {
+		if got := driver.ReasonOf(err); got != want {
+			t.Errorf("the error is %v; want the reason %q", err, want)
 		}
-		t.Run("auto-approval", func(t *testing.T) {
-			l := newLinkedKey(t)
-			l.enableRule(true)
-			l.timeOutUnderKey()
-			l.unreadable.Store(unreadable)
-			_, err := l.enableRule(true).Ask(t.Context(), l.request)
-			check(t, err)
-		})
-		t.Run("approval", func(t *testing.T) {
-			l, bob := newLinkedKey(t), pawl.Caller{Principal: "bob"}
-			desk := l.enableRule(false)
-			if _, err := desk.Ask(t.Context(), l.request); !errors.Is(err, pawl.ErrPending) {
-				t.Fatal(err)
-			}
-			l.timeOutUnderKey()
-			seen := must.Value(desk.Get(t.Context(), bob, l.request.ID)).Seen
-			l.unreadable.Store(unreadable)
-			_, err := desk.Approve(t.Context(), bob, seen, "")
-			check(t, err)
-		})
-		t.Run("withdrawal during a wait", func(t *testing.T) { // its own error would say that nothing ran
-			synctest.Test(t, func(t *testing.T) {
-				l := newLinkedKey(t)
-				desk, waiting := l.enableRule(false), l.request
-				waiting.Wait = time.Minute
-				var asking sync.WaitGroup
-				asking.Go(func() {
-					_, err := desk.Ask(t.Context(), waiting)
-					check(t, err)
-				})
-				synctest.Wait()
-				l.timeOutUnderKey()
-				l.unreadable.Store(unreadable)
-				must.Value(desk.Withdraw(t.Context(), l.request.For, l.request.ID, ""))
-				asking.Wait()
-			})
-		})
 	}
+	t.Run("auto-approval", func(t *testing.T) {
+		l := newLinkedKey(t)
+		l.enableRule(true)
+		l.timeOutUnderKey()
+		l.unreadable.Store(unreadable)
+		_, err := l.enableRule(true).Ask(t.Context(), l.request)
+		check(t, err)
+	})
+	t.Run("approval", func(t *testing.T) {
+		l, bob := newLinkedKey(t), pawl.Caller{Principal: "bob"}
+		desk := l.enableRule(false)
+		if _, err := desk.Ask(t.Context(), l.request); !errors.Is(err, pawl.ErrPending) {
+			t.Fatal(err)
+		}
+		l.timeOutUnderKey()
+		seen := must.Value(desk.Get(t.Context(), bob, l.request.ID)).Seen
+		l.unreadable.Store(unreadable)
+		_, err := desk.Approve(t.Context(), bob, seen, "")
+		check(t, err)
+	})
+	t.Run("withdrawal during a wait", func(t *testing.T) { // its own error would say that nothing ran
+		synctest.Test(t, func(t *testing.T) {
+			l := newLinkedKey(t)
+			desk, waiting := l.enableRule(false), l.request
+			waiting.Wait = time.Minute
+			var asking sync.WaitGroup
+			asking.Go(func() {
+				_, err := desk.Ask(t.Context(), waiting)
+				check(t, err)
+			})
+			synctest.Wait()
+			l.timeOutUnderKey()
+			l.unreadable.Store(unreadable)
+			must.Value(desk.Withdraw(t.Context(), l.request.For, l.request.ID, ""))
+			asking.Wait()
+		})
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 )
@@ -39,7 +38,7 @@ func (d *Desk) earliestSubmission(ctx context.Context, since time.Time) (time.Ti
 			return time.Time{}, err
 		}
 		for _, entry := range page.Items { // an operator may have shortened the lifetime since a submission
-			lifetime = max(lifetime, auditlog.FormerGrantLifetime(entry))
+			lifetime = max(lifetime, rules.FormerGrantLifetime(entry))
 		}
 		if page.Next == "" {
 			return since.Add(-2*lifetime - lateWriteMargin), nil

@@ -97,6 +97,14 @@ const CredentialsAdvice = "; an operator must correct the credentials, which nee
 // IsMarkingEffect reports whether a log entry's effect is one that marks the operation as a possible duplicate.
 func IsMarkingEffect(effect string) bool { return strings.HasPrefix(effect, "marked") }
 
+// The parts of an AdminTimings entry's Change. They are the only record of earlier retention periods.
+const (
+	ChangeSeparator    = "; "
+	ChangeFormat       = "%s from %v to %v"          // the setting, and its old and new values
+	KeyRetentionPrefix = "the retention of keys of " // precedes a kind in place of a setting
+	StoreRetention     = "RetainOperations"          // a setting, and the value of a kind without its own period
+)
+
 // CommandKind is the kind of a command that pawl run performs, unless its user names another.
 const CommandKind = "command.run"
 

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -28,4 +30,36 @@ func CheckRetention(kind string, retention time.Duration, t timings.Timings) err
 			timetext.DurationText(retention), timetext.DurationText(t.RetainOperations))
 	}
 	return nil
+}
+
+// FormerRetention returns the retention period that an AdminTimings entry replaced, and false if it replaced none. kind
+// is empty for the store's own period. If the entry can't be read, the period is zero, which is the safe assumption.
+func FormerRetention(e driver.AdminEntry) (kind string, retention time.Duration, ok bool) {
+	for change := range strings.SplitSeq(e.Change, ChangeSeparator) {
+		change, isKind := strings.CutPrefix(change, KeyRetentionPrefix)
+		var name, from, to string
+		if _, err := fmt.Sscanf(change, ChangeFormat, &name, &from, &to); err != nil {
+			return "", 0, true
+		}
+		former, _ := time.ParseDuration(from) // zero after an error
+		switch {
+		case isKind && from != StoreRetention:
+			return name, former, true
+		case !isKind && name == StoreRetention:
+			return "", former, true
+		}
+	}
+	return "", 0, false
+}
+
+// FormerGrantLifetime returns the MaxGrantLifetime that an audit log entry replaced, or zero if it didn't change it.
+func FormerGrantLifetime(e driver.AdminEntry) time.Duration {
+	for change := range strings.SplitSeq(e.Change, ChangeSeparator) {
+		var name, from, to string
+		if _, err := fmt.Sscanf(change, ChangeFormat, &name, &from, &to); err == nil && name == "MaxGrantLifetime" {
+			former, _ := time.ParseDuration(from) // zero after an error
+			return former
+		}
+	}
+	return 0
 }

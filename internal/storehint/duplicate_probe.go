@@ -1,5 +1,5 @@
-// Package storehint has the context values that tell a store what else its caller needs, or doesn't need. A hint only
-// saves work, so a store can ignore it.
+// Package storehint has the context values that tell a store what else its caller needs, or doesn't need. A store that
+// ignores a hint is slower, but still correct.
 package storehint
 
 import "context"

@@ -1,4 +1,4 @@
-// Package storemsg words the messages that all stores give their operator in the same situation.
+// Package storemsg contains the messages that all stores give their operator in the same situation.
 package storemsg
 
 import (
