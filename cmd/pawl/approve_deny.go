@@ -31,7 +31,7 @@ type decisionFlags struct {
 	ID   string   `arg:"" help:"The request ID, such as ticket-42."`
 	More []string `arg:"" optional:"" sep:"none" help:"Additional request IDs, to decide several requests at once."`
 	Why  string   `aliases:"reason" help:"The reason for your decision, which is recorded."`
-	Seen []string `sep:"none" placeholder:"STRING" help:"Skip the confirmation prompt by passing the seen value from pawl approvals ID. Pass it once for each request."`
+	Seen []string `sep:"none" placeholder:"STRING" help:"Skip the confirmation prompt by passing the seen value that pawl approvals ID shows to the same user. Pass it once for each request."`
 }
 
 type (
