@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/memstore"
 )
 
 // request submits a request whose ID starts with its kind.
@@ -203,4 +205,24 @@ func TestChat_FailedReportsOnlyApprovedActionsThatFailed(t *testing.T) {
 			m.Errorf("%d notifications stay in the queue", len(left))
 		}
 	})
+}
+
+func TestChannels_SignedWebhooksCannotHaveThem(t *testing.T) {
+	secrets := []string{"whsec_" + base64.StdEncoding.EncodeToString(make([]byte, 32))}
+	options := &SenderOptions{Channels: map[string]string{"refund": "https://example.com/refunds"}}
+	_, err := NewSender(must.Value(memstore.New(nil)), "https://example.com", secrets, options)
+	if !errors.Is(err, pawl.ErrMisconfigured) || !strings.Contains(err.Error(), "only a chat") {
+		t.Errorf("got %v, want an error that rejects the channels", err)
+	}
+}
+
+// Separate channels for one URL would each post their own summary and greeting.
+func TestChannels_KindsWithOneURLShareAChannel(t *testing.T) {
+	const general, money = "https://chat.example/general", "https://chat.example/money"
+	urls := map[string]string{"refund": money, "payout": money, "deploy": general}
+	options := &SenderOptions{Chat: true, Channels: urls}
+	c := must.Value(NewSender(must.Value(memstore.New(nil)), general, nil, options)).newChatSender()
+	if len(c.all) != 2 || c.byKind["refund"] != c.byKind["payout"] || c.byKind["deploy"] != c.all[0] {
+		t.Errorf("two URLs have %d channels: %v", len(c.all), c.byKind)
+	}
 }

@@ -93,6 +93,18 @@ func TestStatusOfAGrantIDCoversOutsideIssuers(t *testing.T) {
 	}
 }
 
+// With an intent, the caller is about to use the store's own grant, so another issuer's operation isn't its result.
+func TestStatusWithAnIntentIgnoresOutsideIssuers(t *testing.T) {
+	direct, remote := newOutsideGrants(t)
+	intent := &api.Intent{Kind: "refund", Details: []byte("{}")}
+	request := api.Request{Under: api.Under{"grant": "used"}, Intent: intent, From: from("alice")}
+	for name, session := range map[string]*access.Session{"direct": direct, "remote": remote} {
+		if op, err := session.Status(t.Context(), request); driver.ClassOf(err) != driver.ErrNotFound {
+			t.Errorf("%s session: got the operation %q and the error %v", name, op.ID, err)
+		}
+	}
+}
+
 func TestFindByGrantCoversOutsideIssuers(t *testing.T) {
 	direct, _ := newOutsideGrants(t)
 	for _, c := range []struct {

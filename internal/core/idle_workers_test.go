@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -45,6 +46,21 @@ func TestWorkerWithAFullBatchWakesOneHelper(t *testing.T) { // [Q18]
 				t.Errorf("after a poll with %d tasks, %d workers of the kind and %d others are awake; want 1 and 0",
 					len(tasks), helpers.Load(), others.Load())
 			}
+		}
+	})
+}
+
+// Idle workers are listed under the zero ID, which a caller can also wait for.
+func TestIdleWorkerIsWokenForRecoveryBesideAWaiterForTheZeroID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBacklog(t, approvals.Rule{Free: true})
+		server := must.Value(core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+		defer server.Close()
+		defer server.NewWaiter(driver.OperationID{}).Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if !must.Value(server.AwaitTasks(ctx, []string{ticket{}.Kind()}, nil)) {
+			t.Error("the worker never looks for stalled operations")
 		}
 	})
 }

@@ -138,3 +138,33 @@ func TestTaskGoesOnlyToAnAttemptThatMayRunIt(t *testing.T) { // [C3, O1]
 	_, err = o.EscalateTask(t.Context(), first.Token, "no response")
 	o.wantRejection("a former owner's escalation", err, rules.ReasonNotOwner)
 }
+
+func TestLateReportReturnsTheOutcomeThatOvertookIt(t *testing.T) { // [M11]
+	o := newTaskFixture(t)
+	task := o.admit(true)
+	_, err := o.Observe(t.Context(), rules.Observation{
+		ID: task.Operation.ID, Intent: creditRequest.Intent, Source: "webhook",
+		Outcome: rules.Outcome{Type: rules.OutcomeSucceeded, Result: []byte("cr_1")},
+	})
+	must.Succeed(o, err)
+	op, err := o.ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeUnknown})
+	if err != nil || op.Status != driver.Succeeded {
+		t.Errorf("an unknown outcome returns %v and the error %v", op.Status, err)
+	}
+	op, err = o.EscalateTask(t.Context(), task.Token, "no response")
+	if err != nil || op.Status != driver.Succeeded {
+		t.Errorf("an escalation returns %v and the error %v", op.Status, err)
+	}
+}
+
+func TestRetryReportsAnOperationWithoutAProcessAsStalled(t *testing.T) { // [E8]
+	o := newTaskFixture(t)
+	o.admit(true)
+	for _, stalled := range []bool{false, true} {
+		_, err := o.Execute(t.Context(), creditRequest)
+		if driver.ClassOf(err) != driver.ErrPending || rules.IsStalledError(err) != stalled {
+			t.Errorf("got %v; want a pending error with stalled=%t", err, stalled)
+		}
+		o.now = o.now.Add(time.Hour)
+	}
+}
