@@ -93,8 +93,22 @@ func (p *process) stop() {
 	}
 }
 
+// closeAtStop makes stop close c. Close times out if the process is paused, or its store calls are slow. The history
+// must not end before that work does, so it then keeps waiting in the background. Work that never ends is a deadlock.
 func (p *process) closeAtStop(c io.Closer) {
-	p.closers = append(p.closers, func() { _ = c.Close() }) // Close times out if the process is paused
+	const maxRetries = 10
+	p.closers = append(p.closers, func() {
+		if c.Close() == nil {
+			return
+		}
+		p.sim.background.Go(func() {
+			for range maxRetries {
+				if c.Close() == nil {
+					return
+				}
+			}
+		})
+	})
 }
 
 func (p *process) httpClient() *http.Client { return &http.Client{Transport: proxy{from: p}} }

@@ -61,7 +61,7 @@ class _FinalResponse(http.client.HTTPResponse):
     """Reads the head of the final response, and leaves its body to the base class.
 
     The base class skips only the status 100, and not a proxy's 103. It also passes the headers to the email parser,
-    which would take a sixth of the client's CPU time.
+    which would take over a tenth of the client's CPU time.
     """
 
     def begin(self) -> None:
