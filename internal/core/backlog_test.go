@@ -107,12 +107,22 @@ func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
 }
 
 func TestBurstReadsEachRequestAFewTimes(t *testing.T) {
-	for approved, maxReadsEach := range map[int]int{100: 2, 500: 3, 3000: 10} {
+	for approved, maxReadsEach := range map[int]int{100: 1, 500: 3, 3000: 10} {
 		b := newBacklog(t, approvals.Rule{Free: true, StartWithin: time.Hour})
 		b.submit("", 0, approved)
-		must.Succeed(t, b.gate.Recover(t.Context()))
-		if read := int(b.requestsRead.Load()); len(b.performed) != approved || read > maxReadsEach*approved {
-			t.Errorf("%d requests were read to start %d of %d actions", read, len(b.performed), approved)
+		b.clock.Advance(time.Minute)
+		server := must.Value(core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+		defer server.Close()
+		for started := 0; started < approved; {
+			limit := min(core.DefaultSlots, approved-started)
+			tasks := must.Value(server.RecoverTasks(t.Context(), []string{ticket{}.Kind()}, "worker", limit))
+			if len(tasks) != limit {
+				t.Fatalf("after %d of %d actions, a poll returned %d tasks", started, approved, len(tasks))
+			}
+			started += limit
+		}
+		if read := int(b.requestsRead.Load()); read > maxReadsEach*approved {
+			t.Errorf("%d requests were read to start %d actions", read, approved)
 		}
 	}
 }

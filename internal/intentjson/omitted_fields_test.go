@@ -82,7 +82,7 @@ func TestEncodeRejectsLostData(t *testing.T) { // [A5]
 		intent intent
 		want   string
 	}{
-		"a value":                    {wrapper{Money{1}}, "in Value, JSON omits the field cents of rules_test.Money; export"},
+		"a value":                    {wrapper{Money{1}}, "in Value, JSON omits the field cents of intentjson_test.Money; export"},
 		"a pointer":                  {wrapper{&Money{1}}, "cents"},
 		"a slice":                    {wrapper{[]Money{{}, {1}}}, "cents"},
 		"a map":                      {wrapper{map[string]any{"a": [1]Money{{1}}}}, "cents"},
@@ -157,7 +157,7 @@ func TestOtherOmittedFieldsAtMostCauseOneWarning(t *testing.T) {
 		"clients, locks, and tags":    {wrapper{full}, ""},
 		"zero values":                 {wrapper{[]any{Money{}, &Money{}, (*Money)(nil), nil, struct{}{}}}, ""},
 		"types that encode":           {wrapper{[]any{time.Now(), big.NewInt(1), Stamped{Note: "a"}, []byte{1}}}, ""},
-		"data beside exported data":   {wrapper{[]Price{{"USD", 12345}, {"EUR", 1}}}, "rules_test.Price fields=[cents]"},
+		"data beside exported data":   {wrapper{[]Price{{"USD", 12345}, {"EUR", 1}}}, "intentjson_test.Price fields=[cents]"},
 		"a private embedded type":     {wrapper{cached{"a", memo{12345}}}, "fields=[total]"},
 		"a hidden embedded field":     {wrapper{hiding{"a", Source{"12345"}}}, "fields=[Account]"},
 		"an embedded setting":         {wrapper{configured{"a", &Money{12345}}}, "fields=[cents]"},
