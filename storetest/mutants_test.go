@@ -155,7 +155,7 @@ var mutants = []mutant{
 	{"admin log: no entry for an invalidation", "s.appendAuditEntry(driver.NewAdminEntry(ctx, rules.AdminInvalidate), now)", "", "each change of an operator"},
 	{"admin log: the process's clock", "e.At = now", "e.At = time.Now()", "each change of an operator"},
 	{"admin log: an entry for an idle release", "if slices.Contains(s.guarded, kind) {\n\t\ts.appendAuditEntry", "{\n\t\ts.appendAuditEntry", "a call that changes nothing"},
-	{"admin log: keeps the tenant", "auditlog.ErasureEntry(ctx, s.identity, *o)", "driver.AdminEntry{Type: rules.AdminErase, TenantHash: o.Caller.Tenant}", "an entry keeps nothing"},
+	{"admin log: keeps the tenant", "auditlog.ErasureEntry(ctx, s.identity, *o)", "driver.AdminEntry{Type: auditlog.ErasureEntry(ctx, s.identity, *o).Type, TenantHash: o.Caller.Tenant}", "an entry keeps nothing"},
 	{"admin log: records, then erases", "o.Use, o.Intent.Details, o.Caller, o.Reason,", pause + "o.Use, o.Intent.Details, o.Caller, o.Reason,", "many erasures"},
 	{"admin log: lists all tenants", "&& isSelected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
 	{"admin log: ends with its operation", "retention := auditlog.AdminLogRetention(&s.identity.Timings)", "retention := min(s.identity.Timings.RetainOperations, auditlog.AdminLogRetention(&s.identity.Timings))", "the admin log outlasts"},
