@@ -91,6 +91,11 @@ func (b *backlog) submit(tenant string, from, to int) {
 	}
 }
 
+// newServer returns a gate that starts nothing itself, and leaves approved actions to workers. The caller closes it.
+func (b *backlog) newServer() *core.Gate {
+	return must.Value(core.New(b.t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+}
+
 func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
 	const approved = 1000
 	b := newBacklog(t, approvals.Rule{Free: true})
@@ -104,6 +109,9 @@ func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
 			t.Fatalf("the action %d started at the position %d", n, position)
 		}
 	}
+	if read := b.requestsRead.Load(); read > 25*approved {
+		t.Errorf("%d requests were read to start %d actions", read, approved)
+	}
 }
 
 func TestBurstReadsEachRequestAFewTimes(t *testing.T) {
@@ -111,7 +119,7 @@ func TestBurstReadsEachRequestAFewTimes(t *testing.T) {
 		b := newBacklog(t, approvals.Rule{Free: true, StartWithin: time.Hour})
 		b.submit("", 0, approved)
 		b.clock.Advance(time.Minute)
-		server := must.Value(core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+		server := b.newServer()
 		defer server.Close()
 		for started := 0; started < approved; {
 			limit := min(core.DefaultSlots, approved-started)
@@ -133,9 +141,7 @@ func TestWorkersGetTheOldestActionsThatNobodyHasStarted(t *testing.T) { // [Q9]
 	b.clock.Advance(time.Minute)
 	var servers [2]*core.Gate
 	for i := range servers {
-		var err error
-		servers[i], err = core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil)
-		must.Succeed(b.t, err)
+		servers[i] = b.newServer()
 		defer servers[i].Close()
 	}
 	for n := range 20 { // each server has read ahead to the actions that the other one then admits

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
@@ -19,7 +18,7 @@ func TestWorkerWithAFullBatchWakesOneHelper(t *testing.T) { // [Q18]
 		b := newBacklog(t, approvals.Rule{Free: true})
 		b.submit("", 0, 3)
 		b.clock.Advance(time.Minute)
-		server := must.Value(core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+		server := b.newServer()
 		defer server.Close()
 		kinds := []string{ticket{}.Kind()}
 
@@ -54,7 +53,7 @@ func TestWorkerWithAFullBatchWakesOneHelper(t *testing.T) { // [Q18]
 func TestIdleWorkerIsWokenForRecoveryBesideAWaiterForTheZeroID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBacklog(t, approvals.Rule{Free: true})
-		server := must.Value(core.New(t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+		server := b.newServer()
 		defer server.Close()
 		defer server.NewWaiter(driver.OperationID{}).Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
