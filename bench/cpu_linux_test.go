@@ -35,15 +35,10 @@ type cpuFunc func() float64
 
 func compareCPU(b *testing.B, pairs int, base, subject cpuFunc) {
 	measure := []cpuFunc{base, subject}
-	results := make([]bench.Result, len(measure))
 	for _, warmUp := range measure {
 		warmUp()
 	}
-	for pair := range pairs {
-		for _, i := range []int{pair % 2, 1 - pair%2} {
-			results[i].Rates = append(results[i].Rates, 1000*measure[i]())
-		}
-	}
+	results := measurePairs(pairs, func(i int) float64 { return 1000 * measure[i]() })
 	progress("%s: %s; %.2f ms, against %.2f ms with %s", b.Name(), formatRatio(results, 1),
 		bench.Quantile(results[1].Rates, 0.5), bench.Quantile(results[0].Rates, 0.5), baseline(b))
 }

@@ -131,16 +131,22 @@ func compareRow(name string, base, subject rateFunc) string {
 	const pairs = 11
 	line := "| " + name + " |"
 	for _, callers := range []int{1, 64} {
-		var results [2]bench.Result
-		for pair := range pairs {
-			for _, i := range []int{pair % 2, 1 - pair%2} {
-				results[i].Rates = append(results[i].Rates, []rateFunc{base, subject}[i](callers))
-			}
-		}
-		line += fmt.Sprintf(" %s |", formatRatio(results[:], 1))
+		results := measurePairs(pairs, func(i int) float64 { return []rateFunc{base, subject}[i](callers) })
+		line += fmt.Sprintf(" %s |", formatRatio(results, 1))
 	}
 	progress("%s", line)
 	return line
+}
+
+// measurePairs measures the base (0) and the subject (1) once for each pair, and alternates which goes first.
+func measurePairs(pairs int, measure func(i int) float64) []bench.Result {
+	results := make([]bench.Result, 2)
+	for pair := range pairs {
+		for _, i := range []int{pair % 2, 1 - pair%2} {
+			results[i].Rates = append(results[i].Rates, measure(i))
+		}
+	}
+	return results
 }
 
 // copyStore copies a closed SQLite store, and returns to.
