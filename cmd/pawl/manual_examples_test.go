@@ -51,7 +51,7 @@ pawl migrate`,
 }
 
 func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
-	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/operating/production-checklist.md")
+	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/guides/approvals.md")
 	for line := range strings.Lines(strings.Join(blocksIn(t, "operating/upgrade-older-versions.md", "diff"), "")) {
 		if added, ok := strings.CutPrefix(line, "+"); ok && !strings.Contains(tested, strings.TrimSpace(added)) {
 			t.Errorf("no other page has %s", added)
@@ -59,10 +59,42 @@ func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
 	}
 }
 
+func TestManual_PipelinesAuthorCantApproveTheJob(t *testing.T) {
+	t.Parallel()
+	const page = "guides/approvals.md"
+	d := newGuideDir(t)
+	d.write("ci.token", "the-token-of-the-pipeline")
+	d.write("migrate.sh", "#!/bin/sh\necho migrating\n")
+	d.run("chmod +x migrate.sh")
+	d.write("pawl.yaml", "store: sqlite:pawl.db\nlisten: 127.0.0.1:0\n"+blockWith(t, page, "yaml", "db.migrate"))
+	d.start()
+	job := strings.NewReplacer("https://pawl.example.com", d.url, "--ask", "--ask --wait 1ms").
+		Replace(blockWith(t, page, "sh", "db.migrate"))
+	d.setenv("PAWL_CONFIG", "")
+	for _, c := range []struct {
+		commit, author string
+		runs           bool
+	}{
+		{commit: "a1", author: "alice@example.com", runs: true},
+		{commit: "b2", author: "bob@example.com"},
+		{commit: "c3", author: "ci", runs: true}, // the page's warning: Bob might have written this job
+	} {
+		run := "(COMMIT=" + c.commit + " AUTHOR_EMAIL=" + c.author + "\n" + job + "\n)"
+		approve := "echo yes | PAWL_TOKEN_FILE=bob.token pawl approve --server " + d.url + " migrate-" + c.commit
+		if asked := d.run(run + " || true"); !strings.Contains(asked, "waiting for approval") {
+			t.Fatalf("%+v requested no approval: %s", c, asked)
+		}
+		decided := d.run(approve + " || true")
+		if printed := d.run(run + " 2> /dev/null || true"); (printed == "migrating\n") != c.runs {
+			t.Errorf("%+v printed %q after Bob's approval printed:\n%s", c, printed, decided)
+		}
+	}
+}
+
 func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
-	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blocksIn(t, "guides/approvals.md", "yaml")[1])
+	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, "guides/approvals.md", "yaml", "self_approval"))
 	d.run("pawl migrate")
 	for _, c := range []struct {
 		id, kind, role string

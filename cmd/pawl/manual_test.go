@@ -34,6 +34,17 @@ func blocksIn(t *testing.T, page string, languages ...string) (all []string) {
 	return all
 }
 
+// blockWith returns the first block of a page that has the language and contains text.
+func blockWith(t *testing.T, page, language, text string) string {
+	t.Helper()
+	blocks := blocksIn(t, page, language)
+	at := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, text) })
+	if at < 0 {
+		t.Fatalf("no %s block of %s contains %q", language, page, text)
+	}
+	return blocks[at]
+}
+
 // entry is what a reader types, and the output that the page shows for it.
 type entry struct{ typed, shown string }
 
