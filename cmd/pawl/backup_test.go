@@ -23,13 +23,7 @@ const operationsBeforeBackup = 500
 // backupBlock returns the first block of the backup page that contains text.
 func backupBlock(t *testing.T, text string) string {
 	t.Helper()
-	for _, block := range blocksIn(t, "operating/backup-and-restore.md", "") {
-		if strings.Contains(block, text) {
-			return block
-		}
-	}
-	t.Fatalf("the page has no block with %q", text)
-	return ""
+	return blockWith(t, "operating/backup-and-restore.md", "", text)
 }
 
 // runFailing runs a script that must fail and print want. As in a reader's shell, an error doesn't end the script.

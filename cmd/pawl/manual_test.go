@@ -40,7 +40,7 @@ func blockWith(t *testing.T, page, language, text string) string {
 	blocks := blocksIn(t, page, language)
 	at := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, text) })
 	if at < 0 {
-		t.Fatalf("no %s block of %s contains %q", language, page, text)
+		t.Fatalf("no block of %s in the language %q contains %q", page, language, text)
 	}
 	return blocks[at]
 }
