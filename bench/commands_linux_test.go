@@ -20,8 +20,7 @@ import (
 // BenchmarkCommands starts a burst of commands on one busy core, while an application uses the same SQLite store.
 func BenchmarkCommands(b *testing.B) {
 	const commands, rounds = 40, 3
-	releases := releasedtest.Releases()
-	last := releases[len(releases)-1]
+	last := releasedtest.Newest()
 	rows := []string{"| Commands | Failed commands | Failed actions of the application |", "|---|---|---|"}
 	for _, version := range []struct{ name, binary string }{
 		{name: "the last release", binary: releasedtest.Build(b, releasedtest.Source(b, last))},
