@@ -38,23 +38,21 @@ func problemTypes(t *testing.T, release releasedtest.Release) (anchors []string)
 func TestDocumentationURLs(t *testing.T) {
 	needtest.SecondTier(t, needtest.OlderVersions)
 	root := releasedtest.Root(t)
-	for _, release := range releasedtest.Releases() {
-		t.Run(release.String(), func(t *testing.T) {
-			urls := releasedtest.Git(t, "grep", "-h", "-e", "blob/main/docs/", string(release), "--", ":!*.md")
-			shipped := releasedtest.Git(t, "grep", "-h", "-e", "docs/", string(release), "--",
-				"deploy", "cmd", "examples", "sdk", "service", ":!*.md", ":!*_test.go", ":!*/testdata/*")
-			links := documentationPath.FindAllString(string(urls)+string(shipped), -1)
-			links = append(links, problemTypes(t, release)...)
-			slices.Sort(links)
-			for _, link := range slices.Compact(links) {
-				page, anchor, _ := strings.Cut(link, "#")
-				text, err := os.ReadFile(filepath.Join(root, page))
-				if err != nil || anchor != "" && !slices.Contains(anchorsOf(string(text)), anchor) {
-					t.Errorf("%s no longer exists", link)
-				}
+	releasedtest.RunSince(t, releasedtest.First, func(t *testing.T, release releasedtest.Release) {
+		urls := releasedtest.Git(t, "grep", "-h", "-e", "blob/main/docs/", string(release), "--", ":!*.md")
+		shipped := releasedtest.Git(t, "grep", "-h", "-e", "docs/", string(release), "--",
+			"deploy", "cmd", "examples", "sdk", "service", ":!*.md", ":!*_test.go", ":!*/testdata/*")
+		links := documentationPath.FindAllString(string(urls)+string(shipped), -1)
+		links = append(links, problemTypes(t, release)...)
+		slices.Sort(links)
+		for _, link := range slices.Compact(links) {
+			page, anchor, _ := strings.Cut(link, "#")
+			text, err := os.ReadFile(filepath.Join(root, page))
+			if err != nil || anchor != "" && !slices.Contains(anchorsOf(string(text)), anchor) {
+				t.Errorf("%s no longer exists", link)
 			}
-		})
-	}
+		}
+	})
 }
 
 // anchorsOf returns a page's explicit anchors, and those that GitHub derives from its headings.

@@ -26,7 +26,7 @@ func wordsIn(t *testing.T, name, pattern string) []string {
 // A test that is left to make long would never run if that target didn't list its package.
 func TestMakeLongRunsEveryLongTest(t *testing.T) {
 	listed := wordsIn(t, "Makefile", `(?s)\nlong:(.*?)\nplatforms:`)
-	isLong := regexp.MustCompile(`(needtest\.Long(Only)?|SkipOlderUnlessLong|pgtest\.Versions)\(`)
+	isLong := regexp.MustCompile(`(needtest\.Long(Only)?|SkipOlderUnlessLong|RunSince|pgtest\.Versions)\(`)
 	for _, f := range load(t, os.DirFS(repositoryRoot)) {
 		if strings.HasSuffix(f.path, "_test.go") && isLong.MatchString(f.text) &&
 			!slices.Contains(listed, "./"+f.dir()) {
