@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // registry has no packages, and records what pip or npm asks for.
@@ -128,6 +130,7 @@ func (m machine) testWheels(t *testing.T) {
 		t.Errorf("the licenses are\n%s", got)
 	}
 	checkNotices(u, "pawl_cli-*/*.dist-info/licenses")
+	checkHasNoTests(u)
 	u.run(`python3 -c 'import glob, packaging.metadata as m; ` +
 		`[m.Metadata.from_email(open(f).read()) for f in glob.glob("*/*/METADATA")]'`)
 	if got := u.run("cat */*.dist-info/METADATA"); strings.Contains(got, "Requires-Dist") {
@@ -137,11 +140,20 @@ func (m machine) testWheels(t *testing.T) {
 		`--platform musllinux_1_1_"$HOSTTYPE" ./*.whl`)
 }
 
+// checkHasNoTests checks the packages that are unpacked in the terminal's directory.
+func checkHasNoTests(u *terminal) {
+	found := u.run("shopt -s globstar nullglob; echo **/tests/* **/test_*.py **/*.test.*")
+	if strings.TrimSpace(found) != "" {
+		u.Errorf("a package has tests: %s", found)
+	}
+}
+
 // testTarballs checks that npm runs nothing, and fetches nothing, for a tarball.
 func (m machine) testTarballs(t *testing.T) {
 	u := m.newTerminal(t, "*.tgz")
 	u.run(`for tarball in *.tgz; do python3 -m tarfile --extract "$tarball" "${tarball%.tgz}" || exit; done`)
 	checkNotices(u, "pawl-cli-*/package")
+	checkHasNoTests(u)
 	manifests := u.run("cat */package/package.json")
 	if found := regexp.MustCompile(`(?i)"(scripts|\w*dependencies)"`).FindString(manifests); found != "" {
 		t.Errorf("a tarball has %s:\n%s", found, manifests)
@@ -200,6 +212,7 @@ func (m machine) testWithoutNPM(t *testing.T) {
 		t.Fatal(err)
 	}
 	dist := t.TempDir()
+	needtest.DependOnSource(t)
 	pack := exec.CommandContext(t.Context(), "go", "run", "./sdk/pack", "-out", dist)
 	pack.Dir = m.root
 	pack.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false",

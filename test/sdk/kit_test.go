@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -33,14 +34,8 @@ func (r *harness) productionEnv(t *testing.T) (env []string, dir string) {
 	})
 	for name, text := range map[string]string{
 		"pawl": "#!/bin/sh\nenv | grep ^PAWL_ >&2 && exit 1\n" + r.binary + ` "$@"; echo >> ` + dir + "/exits\n",
-		"pawl.yaml": "store: sqlite:" + store + `
-credentials: {shop: {token_file: missing.token, principal: shop, rights: [execute]}}
+		"pawl.yaml": read(t, r.sdk+"/testdata/production.yaml") + "store: sqlite:" + store + `
 notify: {format: slack, url: "` + server.URL + `", allow_addresses: [127.0.0.1/32]}
-kinds: {refund.create: {provider_file: missing.yaml}}
-strict_kinds: true
-people_domain: example.com
-people: {bob: {other_names: [bob@example.com], roles: [lead]}}
-approvals: [{kind: refund.create, role: lead}]
 `,
 	} {
 		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
@@ -52,19 +47,38 @@ approvals: [{kind: refund.create, role: lead}]
 	}, dir
 }
 
+// runOwnTests runs the tests in a package's directory, in a copy of sdk whose configuration file names the real store.
+// The output must match summary, because both test runners can succeed without finding a test.
+func (r *harness) runOwnTests(t *testing.T, language, summary string, command ...string) {
+	env, production := r.productionEnv(t)
+	sdk := t.TempDir()
+	for _, dir := range []string{"python/pawl_client", "python/tests", "testdata"} {
+		must.Succeed(t, os.CopyFS(filepath.Join(sdk, dir), os.DirFS(filepath.Join(r.sdk, dir))))
+	}
+	must.Succeed(t, os.Rename(r.typescriptWithTests(t), filepath.Join(sdk, "typescript")))
+	copyFile(t, filepath.Join(sdk, "testdata/production.yaml"), filepath.Join(production, "pawl.yaml"))
+	out := r.run(t, filepath.Join(sdk, language), append(env, "npm_config_update_notifier=false"), command...)
+	t.Log(out)
+	if !regexp.MustCompile(summary).MatchString(out) {
+		t.Error("no test ran")
+	}
+}
+
+// This test runs all tests in sdk/python and sdk/typescript, which include those of the kits.
 func TestKitsLeaveTheRealServerAlone(t *testing.T) {
 	t.Parallel()
 	r := &harness{tools: requireTools(t), binary: releasedtest.BuildCurrent(t)}
 	project := r.newProject(t)
-	run := func(t *testing.T, command ...string) {
-		env, _ := r.productionEnv(t)
-		r.run(t, project, env, command...)
-	}
-	t.Run("Python", func(t *testing.T) { run(t, r.python, "kit_test.py") })
-	t.Run("TypeScript", func(t *testing.T) { run(t, r.node, "kit_test.cjs") })
+	t.Run("Python", func(t *testing.T) {
+		r.runOwnTests(t, "python", `Ran [1-9]\d* tests`, r.python, "-m", "unittest", "--verbose")
+	})
+	t.Run("TypeScript", func(t *testing.T) {
+		r.runOwnTests(t, "typescript", ` pass [1-9]`, filepath.Join(filepath.Dir(r.node), "npm"), "test")
+	})
 	t.Run("Django", func(t *testing.T) {
 		needtest.LongOnly(t, needtest.Languages)
-		run(t, r.pinnedPython, "kit_django_test.py")
+		env, _ := r.productionEnv(t)
+		r.run(t, project, env, r.pinnedPython, "kit_django_test.py")
 	})
 	for name, command := range map[string][]string{
 		"killed Python": {r.python, "-c", `import os, pawl_client.testing as kit

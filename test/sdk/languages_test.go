@@ -26,10 +26,7 @@ func kindsOfLanguageTests() map[string]kindConfig {
 		"python.worker":  {rule: "none"},
 		"python.gevent":  {rule: "none"},
 		"python.outcome": {rule: "none"},
-		"node.outcome":   {rule: "none"},
 		"node.once":      {rule: "none"},
-		"node.free":      {rule: "free: true"},
-		"limited":        {freeUpTo: "20.00 USD"},
 		"refund.create":  {rule: "free: true"},
 	}
 }
@@ -99,10 +96,10 @@ func comparisons(t *testing.T) string {
 	return `{"values": ` + values + `, "agree": "` + agree.String() + `"}`
 }
 
-// testProviderResponses runs programs/responses.json through outcome functions in both languages.
+// testProviderResponses runs sdk/testdata/responses.json through Python's outcome functions.
 func (r *harness) testProviderResponses(t *testing.T) {
-	r.run(t, r.clientProjectDir, r.serverEnv(t), r.pinnedPython, "outcome_test.py") // it has requests
-	r.run(t, r.clientProjectDir, r.serverEnv(t), r.node, "outcome_test.cjs")
+	env := append(r.serverEnv(t), "RESPONSES="+absolute(t, r.sdk, "testdata/responses.json"))
+	r.run(t, r.clientProjectDir, env, r.pinnedPython, "outcome_test.py") // it has requests
 }
 
 func (r *harness) testGevent(t *testing.T) {

@@ -113,6 +113,14 @@ func (s tools) typescript(t *testing.T) string {
 	return dir
 }
 
+// typescriptWithTests is like typescript for the working tree. Versions up to 1.3 have no tests there.
+func (s tools) typescriptWithTests(t *testing.T) string {
+	t.Helper()
+	dir := s.typescript(t)
+	must.Succeed(t, os.CopyFS(filepath.Join(dir, "tests"), os.DirFS(s.sdk+"/typescript/tests")))
+	return dir
+}
+
 func read(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -147,7 +155,8 @@ func TestLintersAndTypes(t *testing.T) {
 	s.run(t, "../../sdk/python", nil, append([]string{s.ruff, "format", "--diff"}, ruff...)...)
 	mypy := []string{s.pinnedPython, "-m", "mypy", "--strict", "--cache-dir", filepath.Join(s.cache, "mypy")}
 	s.run(t, "../../sdk/python", nil, append(mypy, "pawl_client", site, recording)...)
-	source := s.typescript(t)
+	source := s.typescriptWithTests(t)
+	must.Succeed(t, os.CopyFS(filepath.Join(source, "testdata"), os.DirFS(s.sdk+"/testdata")))
 	must.Succeed(t, os.CopyFS(filepath.Join(source, "programs"), os.DirFS(programs)))
 	must.Succeed(t, os.CopyFS(filepath.Join(source, "benchmarks"), os.DirFS(benchmarks)))
 	s.run(t, source, nil, "node_modules/.bin/biome", "ci", "--error-on-warnings")

@@ -1,12 +1,11 @@
-"""Runs each provider response in responses.json through outcome, as outcome_test.cjs does."""
+"""Runs each provider response in responses.json through outcome, with requests and pydantic."""
 
-import asyncio
 import contextlib
 import json
+import os
 import unittest
 import uuid
-from datetime import date, datetime, timedelta, timezone
-from decimal import Decimal
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -15,13 +14,12 @@ from unittest import mock
 import requests
 from pydantic import BaseModel
 
-from pawl_client import Done, Found, Invalid, Misconfigured, NotSent, Pawl, Pending, Refused
+from pawl_client import Done, Found, Pawl, Pending, Refused
 from pawl_client._caller import Completion
 from pawl_client._handler import Handler
-from pawl_client._result import from_operation
 from pawl_client._task import Lookup, _read_details, look_up
 
-ROWS = json.loads(Path("responses.json").read_text())
+ROWS = json.loads(Path(os.environ["RESPONSES"]).read_text())
 DETAILS = {"amount": 5}
 
 
@@ -99,25 +97,6 @@ class Tests(unittest.TestCase):
         without_details = run_find(new_record(provider, fields), outcome)
         self.assertEqual(without_details.status, "unknown" if want == "pending" else "error")
 
-    def test_lookups_that_bypass_outcome(self) -> None:
-        self.assertEqual(run_find(None, Done).status, "absent")
-        self.assertEqual(run_find(Found(DETAILS, 1, status="refused"), Done).status, "failed")
-        self.assertEqual(run_find(Found(DETAILS, 1, status="unknown"), Done).status, "unknown")
-
-    def test_lookup_never_proves_that_nothing_was_sent(self) -> None:
-        self.assertEqual(run_find(DETAILS, NotSent).status, "error")
-
-    def test_returned_exception_is_no_record(self) -> None:
-        for value in (Refused("no"), Pending("id_1")):
-            self.assertEqual(run_find(Found(DETAILS, value), Done).status, "error")
-
-    def test_many_to_many_result_keeps_its_id(self) -> None:
-        users = [SimpleNamespace() for _ in range(20)]
-        for user in users:
-            user.friends = list(users)
-        lookup = run_find(DETAILS, lambda _: Done({"user": users[0], "id": "id_1"}))
-        self.assertEqual(json.loads(lookup.outcome["result"])["id"], "id_1")
-
     def test_record_matches_details_from_the_same_model(self) -> None:
         at = datetime(2026, 3, 1, 12, 0, 0, 120000, timezone.utc)
         model = Transfer(at=at, history=[{"at": at}], delay=timedelta(hours=1))
@@ -131,32 +110,6 @@ class Tests(unittest.TestCase):
         ]:
             with self.subTest(details):
                 self.assertEqual(_read_details(mock.Mock(details=details), record) == details, want)
-
-    def test_bare_id_keeps_every_character(self) -> None:
-        for text in ("123456789012345678901", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"):
-            self.assertEqual(str(from_operation({"id": "1", "status": "succeeded", "result": text}).value), text)
-        self.assertEqual(from_operation({"id": "1", "status": "succeeded", "result": "42"}).value, 42)
-        numbers = ("5e-05", "0.00005", "-1.5e-07", "1e-7", "1e-10", "1e+16", "1.5e+21", "-0.0", "0.0001")
-        for text in (*numbers, "5e-5", "5e-005", "0.000050", "0.0000001", "1e+5", "1700000000.123400"):
-            value = from_operation({"id": "1", "status": "succeeded", "result": text}).value
-            self.assertEqual(value, float(text) if text in numbers else text)  # as either package records it
-
-    def test_requester_learns_of_an_unclear_amount(self) -> None:
-        with contextlib.closing(Pawl()) as pawl:
-            action = pawl.action("limited")(lambda call, amount, currency: None)
-            result = action.ask(str(uuid.uuid4()), {"amount": 19.99, "currency": "USD"}, user="alice")
-        self.assertIn("must be a string", result.text)
-
-    def test_invalid_value_is_named(self) -> None:
-        action = Pawl().action("python.outcome")(lambda call, lines: None)
-        for value in (Decimal("1.5"), date(2026, 3, 1), 2**53):
-            with self.assertRaisesRegex(Invalid, 'the field "lines.1.amount" has'):
-                action.once("invalid", {"lines": [{}, {"amount": value}]}, user="alice")
-
-    def test_outcome_must_be_synchronous(self) -> None:
-        for outcome in ("paid", asyncio.sleep):
-            with self.assertRaises(Misconfigured):
-                Pawl().action("a", outcome=outcome)(lambda call: 1)
 
 
 unittest.main()

@@ -1,36 +1,19 @@
-"""Tests pawl_client.testing, and the methods that list and decide requests. kit_test.cjs has the same scenarios."""
+"""The test kit, pawl_client.testing."""
 
 import asyncio
-import json
 import os
 import subprocess
 import sys
 import threading
-import unittest
-from http.server import BaseHTTPRequestHandler, HTTPServer
-from typing import Any
 from unittest.mock import patch
 
-from pawl_client import Call, Invalid, Misconfigured, NotAllowed, Pawl, Unavailable
+from pawl_client import Call, Invalid, Misconfigured, NotAllowed, Pawl
 from pawl_client.testing import TemporaryServer
 
-RULES = [{"kind": "refund.create", "role": "lead"}]
-LEAD: dict[str, Any] = {"user": "bob", "roles": ["lead"]}
+from .support import LEAD, RULES, TESTDATA, RefundTestCase
 
 
-class KitTest(unittest.TestCase):
-    def setUp(self) -> None:
-        self.pawl = Pawl()
-        self.threads: list[threading.Thread] = []
-        self.refund = self.pawl.action("refund.create")(self.perform)
-
-    def perform(self, call: Call, order: str, **_: object) -> str:
-        self.threads.append(threading.current_thread())
-        return f"re_{order}"
-
-    def ask(self, order: str, **options: Any) -> Any:
-        return self.refund.ask(f"refund-{order}", {"order": order}, **{"user": "alice", **options})
-
+class KitTest(RefundTestCase):
     def test_last_approval_runs_the_action_here(self) -> None:
         rules = [{**RULES[0], "people": 3, "start_at_once": True}]
         with TemporaryServer(self.pawl, rules) as server, self.pawl.worker():
@@ -89,94 +72,31 @@ class KitTest(unittest.TestCase):
         self.assertEqual(len(self.threads), 3)
 
     def test_rules_from_a_file(self) -> None:
-        with TemporaryServer(self.pawl, config=os.environ["PAWL_CONFIG"]) as server:
+        with TemporaryServer(self.pawl, config=TESTDATA / "production.yaml") as server:
             self.assertRaises(NotAllowed, self.pawl.action("mistyped")(self.perform).once, "1", {"order": "1"})
             self.ask("17", user="bob@example.com")
             self.assertRaises(NotAllowed, server.approve, "refund-17", by="bob", roles=[])  # his own request
             self.assertEqual(server.approve("refund-17").status, "done")
 
     def test_client_is_restored(self) -> None:
+        url = os.environ.get("PAWL_SERVER", "http://127.0.0.1:1")  # test/sdk checks that it gets no request
+        self.pawl = Pawl(url, "token")
+        self.pawl.action("refund.create")(self.perform)
         with TemporaryServer(self.pawl, RULES):
             self.assertRaisesRegex(Misconfigured, "already", TemporaryServer(self.pawl).__enter__)
             self.pawl.worker()
         session = self.pawl._session()
-        self.assertEqual(session.server.address.url, os.environ["PAWL_SERVER"])
+        self.assertEqual(session.server.address.url, url)
         self.assertIsNone(session.worker_concurrency)
 
     def test_clear_errors(self) -> None:
         self.assertRaisesRegex(Misconfigured, "rol", TemporaryServer(self.pawl, [{"kind": "a", "rol": "b"}]).__enter__)
         with patch.dict(os.environ, PATH=""):
             self.assertRaisesRegex(Misconfigured, "pawl-cli", TemporaryServer(self.pawl).__enter__)
-        idle = Pawl()  # without actions, its worker sends nothing
+        idle = Pawl("http://127.0.0.1:1", "token")  # without actions, its worker sends nothing
         with idle.worker():
             self.assertRaisesRegex(Misconfigured, "running worker", TemporaryServer(idle).__enter__)
 
     def test_main_module_does_not_load_the_kit(self) -> None:
         check = "import sys, pawl_client; assert not {'pawl_client.testing', 'pawl_client._temporary'} & {*sys.modules}"
         subprocess.run([sys.executable, "-c", check], check=True)
-
-    def test_lists_have_pages(self) -> None:
-        with TemporaryServer(self.pawl, RULES):
-            for order in "12345":
-                self.ask(order)
-            self.ask("6", user="bob")
-            first = self.pawl.inbox(**LEAD, limit=3)
-            second = self.pawl.inbox(**LEAD, limit=3, cursor=first.next)
-            self.assertEqual([review.details["order"] for review in first.reviews + second.reviews], list("54321"))
-            self.assertIsNone(second.next)
-            self.assertEqual([review.id for review in self.pawl.requests(user="bob").reviews], ["refund-6"])
-            self.assertEqual(len(self.pawl.requests(user="alice", search="refund-2").reviews), 1)
-            self.assertEqual(self.pawl.inbox(**LEAD, kind="other").reviews, [])
-            self.assertEqual(self.pawl.inbox(user="dave").reviews, [])
-            self.assertIsNone(self.pawl.review("refund-1", user="dave"))
-            self.assertRaises(Invalid, self.pawl.inbox, user="bob", roles="lead")
-            self.assertRaises(Invalid, self.pawl.requests, user=None)
-
-    def test_server_decides(self) -> None:
-        with TemporaryServer(self.pawl, RULES):
-            self.ask("17")
-            seen = self.pawl.review("refund-17", **LEAD).seen
-            own = self.pawl.review("refund-17", user="alice", roles=["lead"])
-            self.assertTrue(own.seen is None and own.note)
-            self.assertRaises(NotAllowed, self.pawl.approve, seen, user="alice", roles=["lead"])
-
-            self.refund.ask("again", {"order": "17"}, user="alice")
-            self.assertRaisesRegex(NotAllowed, "read the request again", self.pawl.approve, seen, **LEAD)
-            review = self.pawl.review("refund-17", **LEAD)
-            self.assertRegex(review.text, '^WARNING: the same action .*"again"')
-            self.assertEqual((review.warnings, review.note), (review.text.splitlines()[:1], None))
-            for _ in range(2):
-                self.assertEqual(self.pawl.approve(review.seen, **LEAD).approved_by, ["bob"])
-            denied = self.pawl.deny(self.pawl.review("again", **LEAD).seen, why="twice", **LEAD)
-            self.assertEqual((denied.result.reason, self.threads), ("denied", []))
-
-    def test_text_hides_nothing(self) -> None:
-        with TemporaryServer(self.pawl, RULES):
-            self.refund.ask("a", {"order": "é\u202e1\u3164"}, user="alice", why="ok\nRule: none")
-            lines = self.pawl.review("a", **LEAD).text.split("\n")
-        self.assertEqual([line for line in lines if not line.startswith("Requested at")], read_review_text())
-
-    def test_unconfirmed_decision_stays_unconfirmed(self) -> None:
-        bodies = []
-
-        class LosesFirstResponse(BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                bodies.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-                if len(bodies) > 1:
-                    self.send_error(401)
-
-        with HTTPServer(("127.0.0.1", 0), LosesFirstResponse) as server:
-            threading.Thread(target=server.serve_forever).start()
-            self.addCleanup(server.shutdown)
-            pawl = Pawl(f"http://127.0.0.1:{server.server_port}", "token")
-            self.assertRaisesRegex(Unavailable, "may have taken effect", pawl.approve, "seen", user="bob")
-            self.assertRaises(NotAllowed, pawl.approve, "seen", user="bob")
-        self.assertEqual(bodies[0], bodies[1])
-
-
-def read_review_text() -> list[str]:
-    with open("review.txt", encoding="utf-8") as file:
-        return file.read().splitlines()
-
-
-unittest.main()

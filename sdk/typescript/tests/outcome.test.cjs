@@ -1,11 +1,13 @@
-// Runs each provider response in responses.json through outcome, as outcome_test.py does.
+// Runs each provider response in responses.json through outcome.
 
 const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const first = require("pawl-client");
-const { lookUp } = require("./node_modules/pawl-client/dist/task.js");
-const { fromOperation } = require("./node_modules/pawl-client/dist/result.js");
+const { lookUp } = require("../dist/task.js");
+const { testdata, useServer } = require("./support.cjs");
+
+useServer();
 
 // Load the package again, as a monorepo can.
 for (const path of Object.keys(require.cache)) delete require.cache[path];
@@ -40,7 +42,7 @@ function runFind(value, outcome) {
 }
 
 for (const [name, copy] of Object.entries({ first, second })) {
-  for (const [provider, fields, want] of require("./responses.json")) {
+  for (const [provider, fields, want] of require(testdata("responses.json"))) {
     const outcome = outcomes(copy)[provider];
     const title = `${provider} ${JSON.stringify(fields)}, with the ${name} copy`;
 
@@ -48,7 +50,7 @@ for (const [name, copy] of Object.entries({ first, second })) {
       const warnings = [];
       const pawl = new first.Pawl({ logger: { warn: (text) => warnings.push(text) } });
       t.after(() => pawl.close());
-      const action = pawl.action("node.outcome", { perform: () => newRecord(provider, fields), outcome });
+      const action = pawl.action("test.once", { perform: () => newRecord(provider, fields), outcome });
       const result = await action.once(randomUUID(), {}, { user: "alice" });
       assert.equal(result.text.includes("pending at the provider") ? "pending" : result.status, want);
       assert.equal(result.value, want === "done" ? "id_1" : undefined);
@@ -92,7 +94,7 @@ test("a returned Refused or Pending is no record", async () => {
 test("the call's signal aborts while outcome reads the response", { timeout: 60_000 }, async (t) => {
   const pawl = new first.Pawl({ logger: { warn() {} } });
   t.after(() => pawl.close());
-  const action = pawl.action("node.outcome", {
+  const action = pawl.action("test.once", {
     timeoutMs: 100,
     perform: (call) => call.signal,
     outcome: (signal) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
@@ -110,42 +112,12 @@ test("a promise in Done or Found is awaited", async (t) => {
     for (const handler of [{ perform: () => ({}), outcome: done }, { perform: done }]) {
       const pawl = new first.Pawl({ logger: { warn() {} } });
       t.after(() => pawl.close());
-      const result = await pawl.action("node.outcome", handler).once(randomUUID(), {}, { user: "alice" });
+      const result = await pawl.action("test.once", handler).once(randomUUID(), {}, { user: "alice" });
       assert.deepEqual([result.status, result.value], [status, value]);
     }
   }
   const lookup = await runFind(new first.Found({ amount: 5 }, Promise.resolve("id_1")));
   assert.deepEqual(lookup.outcome, { status: "succeeded", result: "id_1" });
-});
-
-test("a bare ID keeps every character", () => {
-  const read = (result) => fromOperation({ id: "1", status: "succeeded", result }).value;
-  for (const text of ["123456789012345678901", "9007199254740993", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"]) {
-    assert.equal(String(read(text)), text);
-  }
-  assert.deepEqual([read("42"), read("250.0")], [42, 250]);
-  for (const text of ["5e-05", "0.00005", "-1.5e-07", "1e-7", "1e-10", "1e+16", "1.5e+21", "-0.0", "0.0001"]) {
-    assert.equal(read(text), JSON.parse(text)); // as either package records it
-  }
-  for (const text of ["5e-5", "5e-005", "0.000050", "0.0000001", "1e+5", "1861234567890123520", "1700000000.123400"]) {
-    assert.equal(read(text), text);
-  }
-});
-
-test("the requester learns of an unclear amount", async (t) => {
-  const pawl = new first.Pawl();
-  t.after(() => pawl.close());
-  const action = pawl.action("limited", { perform() {} });
-  const result = await action.ask(randomUUID(), { amount: 19.99, currency: "USD" }, { user: "alice" });
-  assert.match(result.text, /must be a string/);
-});
-
-test("an invalid value is named", async () => {
-  const action = new first.Pawl().action("node.outcome", { perform() {} });
-  for (const amount of [1n, new Date(), 2 ** 53]) {
-    const call = action.once("invalid", { lines: [{}, { amount }] }, { user: "alice" });
-    await assert.rejects(call, /the field "lines.1.amount" has/);
-  }
 });
 
 test("instanceof accepts another copy's classes, and nothing else", () => {
