@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // BenchmarkFreeToolCall calls a tool that does nothing, over standard input and output: directly, and through pawl mcp.
@@ -22,10 +22,7 @@ func BenchmarkFreeToolCall(b *testing.B) {
 	if os.Getenv("BENCH_MCP_SERVER") != "" {
 		serveTool()
 	}
-	binary := filepath.Join(b.TempDir(), "pawl")
-	if out, err := exec.Command("go", "build", "-C", "..", "-o", binary, "./cmd/pawl").CombinedOutput(); err != nil {
-		b.Fatalf("%v\n%s", err, out)
-	}
+	binary := releasedtest.BuildCurrent(b)
 	server := []string{os.Args[0], "-test.run=^$", "-test.bench=FreeToolCall"}
 	direct, _ := toolCaller(b, server)
 	proxied, pid := toolCaller(b, append([]string{binary, "mcp", "--free", "list_credits", "--"}, server...))

@@ -15,6 +15,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -181,6 +182,7 @@ func TestInvalidAddresses(t *testing.T) { // [S2]
 }
 
 func TestNoOtherPackageLinksTheDriver(t *testing.T) {
+	needtest.DependOnSource(t)
 	out, err := exec.Command("go", "list", "-buildvcs=false", "-f",
 		"{{.Name}} {{.ImportPath}} {{.Deps}}", "../...").Output()
 	must.Succeed(t, err)

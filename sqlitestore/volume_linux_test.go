@@ -42,6 +42,7 @@ func TestOnlyKnownFileSystemsAreLocal(t *testing.T) {
 
 // Containers often get one file of the host, without its directory. Each then has a log of its own.
 func TestFileThatIsMountedAlone(t *testing.T) { // [A1]
+	needtest.SecondTier(t, needtest.Deployment)
 	needtest.Programs(t, "unshare", "mount")
 	if out, err := exec.CommandContext(t.Context(), "unshare", "-rm", "true").CombinedOutput(); err != nil {
 		needtest.Missing(t, "this user can't mount a file: %v: %s", err, out)

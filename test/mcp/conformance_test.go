@@ -18,6 +18,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/internal/wait"
 )
@@ -30,6 +31,7 @@ func npmPackagesDir(t *testing.T) string {
 	if dir == "" {
 		t.Skip("this test needs programs from npm; run make conformance")
 	}
+	needtest.DependOnSource(t)
 	return dir
 }
 

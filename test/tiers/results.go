@@ -24,8 +24,8 @@ type result struct {
 
 type results map[testID]result
 
-// leftOutMessage matches the message with which needtest skips a test.
-var leftOutMessage = regexp.MustCompile(`(?:` + needtest.SecondTierPrefix + `|` + needtest.MissingPrefix + `).*`)
+// leftOutMessage matches the message with which needtest skips a test. Of a later tier's, it matches only the topic.
+var leftOutMessage = regexp.MustCompile(needtest.SecondTierPrefix + `[^;]*|` + needtest.MissingPrefix + `.*`)
 
 func readResults(path string) (results, error) {
 	file, err := os.Open(path)

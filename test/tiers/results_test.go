@@ -57,7 +57,7 @@ func runFixture(t *testing.T, tier, skip string) results {
 func TestSecondTierRunsWhatTheFirstLeftOut(t *testing.T) {
 	first := runFixture(t, "1", "")
 	var ran []string
-	for id, r := range runFixture(t, "", first.passedPattern(fixture)) {
+	for id, r := range runFixture(t, "2", first.passedPattern(fixture)) {
 		if name, isSubtest := strings.CutPrefix(id.name, "TestFixture/"); isSubtest && r.action == "pass" {
 			ran = append(ran, name)
 		}

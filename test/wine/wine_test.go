@@ -26,6 +26,7 @@ func newMachine(t *testing.T) machine {
 	if _, err := exec.LookPath("wine"); err != nil || !needtest.Long() {
 		t.Skip("make long runs this test if Wine is installed")
 	}
+	needtest.DependOnSource(t)
 	m := machine{T: t, dir: t.TempDir()}
 	prefix := t.TempDir()
 	for name, value := range map[string]string{

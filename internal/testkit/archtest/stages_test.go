@@ -43,3 +43,14 @@ func TestWorkflowRunsEveryStage(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise, go test reports a cached pass after the program has changed.
+func TestEveryTestThatBuildsAProgramDependsOnItsSource(t *testing.T) {
+	builds := regexp.MustCompile(`"go", "(build|run|test|install)"|go (run|build|install) \\?\./`)
+	depends := regexp.MustCompile(`\b(DependOnSource|SecondTier|LongOnly|releasedtest\.Root)\(`)
+	for _, f := range load(t, os.DirFS(repositoryRoot)) {
+		if strings.HasSuffix(f.path, "_test.go") && builds.MatchString(f.text) && !depends.MatchString(f.text) {
+			t.Errorf("%s builds a program; call needtest.DependOnSource, or use releasedtest.BuildCurrent", f.path)
+		}
+	}
+}
