@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 var (
@@ -46,6 +48,7 @@ func TestHistoriesKeepTheGuarantees(t *testing.T) {
 
 // A workload that Pawl always rejects would satisfy every invariant, so this test requires successes.
 func TestEveryEntryPointCompletesOrders(t *testing.T) {
+	needtest.SecondTier(t, needtest.Slow)
 	type workload struct {
 		entry     entryPoint
 		authority authority
