@@ -119,14 +119,24 @@ func (c guideChange) run(t *testing.T, s *server, dir string, version int, args 
 	if c.isFirstRule() && version == 1 {
 		outputs[c.name+"-new"] = call
 	}
-	for id, want := range outputs {
+	newProgram := func(id, details string) *exec.Cmd {
 		program := exec.CommandContext(t.Context(), args[0], slices.Concat(args[1:], []string{step, id, details})...)
 		program.Dir = dir
 		program.Env = []string{"PAWL_SERVER=" + s.url(), "PAWL_TOKEN=" + appToken}
+		return program
+	}
+	for id, want := range outputs {
+		program := newProgram(id, details)
 		var log strings.Builder
 		program.Stderr = &log
 		if got, err := program.Output(); err != nil || string(got) != want {
 			t.Errorf("%s in %s, %s: printed %q, want %q; %v\n%s", c.section, c.language, step, got, want, err, &log)
+		}
+	}
+	if strings.HasSuffix(c.section, "a fixed caller") && version == 1 {
+		out, err := newProgram(c.name, `{"order": "17", "cents": 25000}`).CombinedOutput()
+		if err == nil || !regexp.MustCompile("Reused|different intent").Match(out) {
+			t.Errorf("%s in %s: another amount under the same ID gives %v\n%s", c.section, c.language, err, out)
 		}
 	}
 }

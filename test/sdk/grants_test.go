@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/testkit/granttest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/sqlitestore"
 )
 
 // claims returns another service's grant for an order's refund.
@@ -59,7 +61,7 @@ func (w *fixture) revoke(c command) error {
 // wantReplay checks that the action ran once, and that a replay and the status have its result.
 func (w *fixture) wantReplay(a *app, execute command) {
 	w.wantOutcome("succeeded", 1)
-	for _, c := range []command{execute, {Do: "status"}} {
+	for _, c := range []command{execute, {Do: "status"}, {Do: "status", Compare: true}} {
 		if value, _ := w.want(a.do(c), "done").Value.(details); value["id"] != refundID {
 			w.failf("%s returns the result %v", c.Do, value)
 		}
@@ -102,6 +104,20 @@ func scenariosOfGrant(name string, grant func(*fixture) command) []scenario {
 			w.want(a.do(command{Do: "status"}), "nothing")
 			w.want(a.do(execute), "done")
 			w.wantReplay(a, execute)
+		}},
+		{name: name + " has other details, also after an erasure", play: func(w *fixture) {
+			a, execute := w.open(setup{}), grant(w)
+			other := command{Do: "status", Compare: true, Details: details{"order": "17", "amount": "400.00"}}
+			id := w.want(a.do(execute), "done").OperationID
+			w.want(a.do(other), "Reused")
+			store, err := sqlitestore.Open(w.ctx, w.server.store(), nil)
+			w.check(err)
+			defer store.Close()
+			w.check(admin.Erase(w.ctx, store, id))
+			w.want(a.do(other), "Reused")
+			if execute.SignedGrant == "" { // the server compares only its own grants by their ID
+				w.want(a.do(command{Do: "status", Compare: true}), "done")
+			}
 		}},
 		{name: name + " is revoked", play: func(w *fixture) {
 			a, execute := w.open(setup{}), grant(w)

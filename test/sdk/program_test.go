@@ -29,6 +29,7 @@ type command struct {
 	ID          string  `json:"id,omitempty"`
 	SignedGrant string  `json:"signed_grant,omitempty"` // for execute, instead of ID
 	Details     details `json:"details,omitzero"`
+	Compare     bool    `json:"compare,omitzero"` // whether status gets the details
 	User        string  `json:"user,omitempty"`
 	Tenant      string  `json:"tenant,omitempty"`
 	Wait        int     `json:"wait,omitzero"` // in seconds

@@ -88,6 +88,15 @@ def _warn_of_omitted_attributes(type_name: str) -> None:
     )
 
 
+def are_equal(a: object, b: object) -> bool:
+    """Reports whether two JSON values are the same. Unlike ==, it distinguishes True from 1."""
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(are_equal(a[name], b[name]) for name in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(are_equal, a, b))
+    return a == b and isinstance(a, bool) == isinstance(b, bool)
+
+
 def agrees(approved: Any, reported: Any, allow_null: bool, name: str = "") -> bool:
     """Reports whether the value that a provider reported matches the approved value.
 

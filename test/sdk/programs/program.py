@@ -102,6 +102,8 @@ def begin(command: Message) -> Any:
     options = {"user": command["user"], "tenant": command.get("tenant")}
     if "wait" in command:
         options["wait"] = command["wait"]
+    if command.get("compare"):
+        options["details"] = command["details"]
     if do == "execute":
         grant = {"token": command["signed_grant"]} if "signed_grant" in command else {"grant": command["id"]}
         return getattr(actions[name, command["kind"]], method)(command["details"], **grant, **options)
