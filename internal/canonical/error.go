@@ -3,6 +3,7 @@ package canonical
 import (
 	"errors"
 	"io"
+	"reflect"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -47,6 +48,8 @@ type Error struct {
 	//
 	// Pointer contains the sender's field names. You can show it to the sender, but don't log it.
 	Pointer string
+
+	target reflect.Type // Decode only: the type that rejected the value or the field; can be nil
 }
 
 // Error returns the reason and the offset. It includes nothing from the document.

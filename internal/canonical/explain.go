@@ -30,6 +30,10 @@ func (e *Error) Explain(raw []byte) string {
 		cause = fmt.Sprintf("objects and arrays can be nested at most %d levels deep", MaxDepth)
 	case e.Reason == ReasonNumber:
 		cause = "JSON parsers would round this number; write it as a string"
+	case e.Reason == ReasonDuplicate:
+		cause = "an object can have each field only once"
+	case e.Reason == ReasonNotObject:
+		cause = "send one JSON object, in braces"
 	case e.Reason != ReasonSyntax && e.Reason != ReasonTrailing || len(rest) == 0: // no hint applies
 	case trailingCommaPattern.Match(rest) ||
 		bytes.HasSuffix(before, []byte(",")) && (next == '}' || next == ']'):

@@ -2,10 +2,13 @@
 package intentjson
 
 import (
+	"errors"
+	"fmt"
 	jsonv2 "github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/canonical"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -39,5 +42,11 @@ func Encode(i interface{ Kind() string }) (driver.Intent, error) {
 	if err != nil {
 		return driver.Intent{}, driver.Errorf(driver.ErrInvalid, "the intent %T can't be written as JSON: %w", i, err)
 	}
-	return rules.NewIntent(i.Kind(), details)
+	intent, err := rules.NewIntent(i.Kind(), details)
+	if cause, ok := errors.AsType[*canonical.Error](err); ok && cause.Reason == canonical.ReasonNumber {
+		// The field's name stays outside the driver.Error, whose text is logged [S2].
+		return intent, fmt.Errorf(`%w; in %T, give the field %s the type string, or the tag option json:",string"`,
+			err, i, rules.Quoted(cause.Pointer))
+	}
+	return intent, err
 }

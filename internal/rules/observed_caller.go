@@ -46,9 +46,9 @@ func ReadObservedCaller(raw []byte) (ObservedCaller, error) {
 		err = canonical.Decode(raw, len(raw), &c)
 	}
 	if jsonErr, ok := errors.AsType[*canonical.Error](err); ok {
-		return c, driver.Errorf(driver.ErrInvalid, `the observation's "for" can't be used: %s, in %s; `+
+		return c, driver.Errorf(driver.ErrInvalid, `the observation's "for" can't be used: %s; `+
 			`leave out a part that you don't know, and send "" or [] for one that the caller didn't have`,
-			jsonErr.Explain(raw), cmp.Or(jsonErr.Pointer, "the object"))
+			jsonErr.ExplainField(raw))
 	}
 	return c, err
 }
