@@ -57,6 +57,7 @@ type execution struct {
 	admitted       chan pawl.Operation  // receives the operation if this request created it
 	result         chan executionResult // receives the caller's result
 	resumeRecovery func()               // ends the suspension of recovery that reclaimTask started, if any
+	callErr        error                // the error of the provider call; only the goroutine uses it
 }
 
 func newExecution() *execution {
@@ -75,7 +76,7 @@ type executionResult struct {
 // respond passes a result to the caller without blocking. The caller receives only the first result.
 func (exec *execution) respond(op pawl.Operation, err error) {
 	select {
-	case exec.result <- executionResult{op, err}:
+	case exec.result <- executionResult{op: op, err: core.ExplainPending(err, exec.callErr)}:
 	default: // an earlier result is in the buffer
 	}
 }
@@ -283,7 +284,7 @@ func (c *Client) runTask(
 	if t.MayHaveBeenCalled { // reporting "not sent" can't rule out an earlier owner's call
 		resumeRecovery()
 	}
-	action := c.newAction(ctx, t, *h)
+	action := c.newAction(ctx, t, *h, exec)
 	call := action.Call
 	action.Call = func(ctx context.Context, limit time.Duration) api.Outcome {
 		resumeRecovery()
@@ -293,12 +294,13 @@ func (c *Client) runTask(
 }
 
 // newAction adapts a handler's Perform and optional Find to package worker.
-func (c *Client) newAction(ctx context.Context, t Task, h core.Handler) worker.Action {
+func (c *Client) newAction(ctx context.Context, t Task, h core.Handler, exec *execution) worker.Action {
 	kindTimings := timingsOf(h)
 	action := worker.Action{Timeout: kindTimings.CallTimeout, Idempotent: h.Timings.Provider.Complete()}
 	action.Call = func(callCtx context.Context, limit time.Duration) api.Outcome {
 		watch := wait.Start()
 		out, err := h.Call(callCtx, t.call, limit)
+		exec.callErr = err
 		c.emitEvent(ctx, core.EventCall, t, watch.Elapsed(), err)
 		return api.OutcomeOf(out)
 	}

@@ -330,7 +330,7 @@ func testRequests(t *testing.T, w *fixture, g gate) {
 	}
 	unknown := pawl.Operation{
 		Kind: "credit.create", Details: details("panics", "1.00"),
-		Status: pawl.StatusUnknown, Reason: "the handler returned an error",
+		Status: pawl.StatusUnknown, Reason: "the handler panicked",
 	}
 	for _, c := range []struct {
 		name       string

@@ -94,6 +94,9 @@ func describeEvent(e admin.Event) eventText {
 	case "admitted":
 		return eventText{Text: "The operation started"}
 	case "takeover":
+		if e.Reason != "" {
+			return eventText{"", "Recovery took over, and found this last recorded reason", e.Reason, ""}
+		}
 		return eventText{Text: "Recovery took over"}
 	case "another call":
 		return eventText{Text: "A worker got a permit to call the provider again, with the same key"}

@@ -80,8 +80,8 @@ func scrape(t *testing.T, h http.Handler, names ...string) string {
 	found := "\n"
 	for line := range strings.Lines(string(text)) {
 		for _, name := range names {
-			if strings.HasPrefix(line, name) &&
-				!(strings.Contains(line, "_total{") && strings.HasSuffix(line, " 0\n")) {
+			isCounter := strings.Contains(line, "_total{") || strings.Contains(line, "_count{")
+			if strings.HasPrefix(line, name) && !(isCounter && strings.HasSuffix(line, " 0\n")) {
 				found += line
 			}
 		}

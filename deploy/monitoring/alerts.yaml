@@ -122,9 +122,9 @@ groups:
 
       - alert: PawlCallsFail
         expr: >-
-          sum by (kind) (rate(pawl_step_duration_seconds_count{step="call", result="error"}[10m]))
-          / sum by (kind) (rate(pawl_step_duration_seconds_count{step="call"}[10m])) > 0.1
-        for: 10m
+          sum by (kind) (rate(pawl_step_duration_seconds_count{step="call", result="error"}[3m]))
+          / sum by (kind) (rate(pawl_step_duration_seconds_count{step="call"}[3m])) > 0.1
+        for: 3m # unsent actions fail after ten minutes by default
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the provider calls of kind {{ $labels.kind }} fail: check the provider, and the log."

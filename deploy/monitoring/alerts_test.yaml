@@ -144,11 +144,13 @@ tests:
       - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
       - {series: 'pawl_step_duration_seconds_count{kind="credit.create", step="call", result="ok"}', values: '0+60x100'}
       - {series: 'pawl_step_duration_seconds_count{kind="debit.create", step="call", result="ok"}', values: '0+60x100'}
-      - {series: 'pawl_step_duration_seconds_count{kind="debit.create", step="call", result="error"}', values: '0x10 0+15x100'}
+      - {series: 'pawl_step_duration_seconds_count{kind="debit.create", step="call", result="error"}', values: '0x10 0+60x100'}
+      # One failed call of a kind with little traffic.
+      - {series: 'pawl_step_duration_seconds_count{kind="rare", step="call", result="error"}', values: '0x5 1x100'}
     promql_expr_test:
-      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 20m}
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[12m])', eval_time: 12m}
       - expr: ALERTS{alertstate="firing"}
-        eval_time: 40m
+        eval_time: 16m # five minutes after the first failure, and so halfway through the default call window
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlCallsFail", alertstate="firing", kind="debit.create", severity="warning"}', value: 1}
 

@@ -103,7 +103,13 @@ func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error)
 		return pawl.Operation{}, err
 	}
 	defer store.Close()
-	gate, err := pawl.New(ctx, store, nil, pawl.Handle(Payments{client: payments.Client{URL: url}}))
+	logErrors := func(_ context.Context, e pawl.Event) {
+		if e.Err != nil && (e.Type == pawl.EventCall || e.Type == pawl.EventLookup) {
+			log.Printf("operation %s: the %s failed: %v", e.Operation, e.Type, e.Err)
+		}
+	}
+	payer := pawl.Handle(Payments{client: payments.Client{URL: url}})
+	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: logErrors}, payer)
 	if err != nil {
 		return pawl.Operation{}, err
 	}

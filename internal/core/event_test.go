@@ -43,7 +43,7 @@ func TestTaskCallsEmitEvents(t *testing.T) {
 	o.now = o.now.Add(time.Hour)
 	recovered, err := o.RecoverTasks(t.Context(), []string{"credit.create"}, "worker", 1)
 	must.Succeed(o, err)
-	wantEvents("a recovery", "takeover credit.create")
+	wantEvents("a recovery after a lost call", "takeover credit.create", "call credit.create")
 	_, err = o.ReportTask(t.Context(), recovered[0].Token, rules.Outcome{Type: rules.OutcomeSucceeded})
 	must.Succeed(o, err)
 	wantEvents("a success", "report credit.create")

@@ -61,5 +61,9 @@ func (g *Gate) reportCachedTask(
 	ctx, cancel := context.WithTimeout(ctx, g.writeTimeout())
 	defer cancel()
 	first := owner{gate: g, ownership: ownership, op: *op}
-	return first.saveOutcomeFast(ctx, outcome, 0)
+	saved, err := first.saveOutcomeFast(ctx, outcome, 0)
+	if saved.ID == op.ID {
+		g.recordTaskCall(ctx, *op, outcome)
+	}
+	return saved, err
 }

@@ -52,6 +52,11 @@ func (g *Gate) recoverUnsent(ctx context.Context) error {
 			return rules.PostponeOrFail(o, g.identity.Timings, now), nil
 		})
 		cancel()
+		for _, op := range changed {
+			if op.Status == driver.Failed {
+				g.recordReport(ctx, op, 0, nil)
+			}
+		}
 		if err != nil || len(read) < due.Limit {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
@@ -127,6 +128,7 @@ func (r Request) awaitOutcome(ctx context.Context, s state) state {
 	if latest.op.ID == "" { // the last read failed, which doesn't change that the operation exists
 		return s
 	}
+	latest.err = core.ExplainPending(latest.err, s.err)
 	return latest
 }
 

@@ -14,6 +14,8 @@ type changeBuilder struct {
 	now     time.Time
 	write   bool
 	entries []driver.Entry
+
+	keepsEntries bool // even beyond MaxEntries; only for a change that happens once in an operation's life
 }
 
 func (c *changeBuilder) build() driver.Change {
@@ -166,7 +168,7 @@ func (c *changeBuilder) addMark(m driver.Marks) bool {
 func (c *changeBuilder) addEntry(e driver.Entry, out Outcome, effect string) {
 	c.write = true
 	c.next.Entries++
-	if (effect == effectLogged || effect == effectDuplicate) && c.next.Entries > MaxEntries {
+	if (effect == effectLogged || effect == effectDuplicate) && c.next.Entries > MaxEntries && !c.keepsEntries {
 		return
 	}
 	e.Number, e.At, e.Outcome, e.Reason, e.Effect = c.next.Entries, c.now, out.Type.String(), out.Reason, effect

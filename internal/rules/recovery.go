@@ -2,6 +2,7 @@ package rules
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -126,6 +127,11 @@ func NeverStarted(last string) string {
 		reason += "; the last attempt: " + last
 	}
 	return truncateUTF8(reason, MaxReason)
+}
+
+// HasNeverStarted reports whether op has failed because its call window ended before any call was sent.
+func HasNeverStarted(op driver.Operation) bool {
+	return op.Status == driver.Failed && strings.HasPrefix(op.Reason, neverStartedPrefix)
 }
 
 // StepWithoutPermit returns the step for an owner that couldn't get a usable call permit. cause is the store's

@@ -29,8 +29,7 @@ func TakeOverForClient(op driver.Operation, lease time.Duration, now time.Time) 
 	if !NeverCalled(op) || now.Before(op.LeaseUntil) {
 		return driver.Change{}, NotOwner(op)
 	}
-	op.RecoverAt = now
-	return TakeOver(op, lease, "request", now)
+	return replaceOwner(op, lease, "request", now), nil
 }
 
 // ClientScanInterval returns the interval between scans for operations that await a client's retry. Two scans fit into
