@@ -138,7 +138,7 @@ export function fromReview(review: Review, server: string): Result {
   }
   const result =
     status === "approved"
-      ? waiting(status, "the request is approved, and the action is about to start", id)
+      ? waiting(status, "the request is approved, and the action hasn't started", id)
       : fromOperation({ ...review, id });
   return withDecider(result, review.approved?.at(-1));
 }
