@@ -124,6 +124,10 @@ func (c *Client) registerHandler(h core.Handler) error {
 			"which a client can't call before the grant is used; check the request before Execute", h.Kind)
 	}
 	h.WarnOfIncompleteProvider(c.log)
+	if h.Timings.CallWindow != 0 || h.Timings.PauseAfter != 0 {
+		c.log.Warn("pawl: a client doesn't apply CallWindow or PauseAfter; "+
+			"set call_window and pause_after for the kind on the server", "kind", h.Kind)
+	}
 	c.handlers[h.Kind] = h
 	return nil
 }

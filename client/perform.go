@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -303,6 +304,18 @@ func (c *Client) newAction(ctx context.Context, t Task, h core.Handler, exec *ex
 		exec.callErr = err
 		c.emitEvent(ctx, core.EventCall, t, watch.Elapsed(), err)
 		return api.OutcomeOf(out)
+	}
+	if !t.body.Task.Overdue { // otherwise, the request for a permit ends the operation
+		// Without a permit, the server doesn't take details that don't fit for a failed call.
+		action.Ready = func() error {
+			err := h.CheckStored(ctx, t.call)
+			if err == nil {
+				return nil
+			}
+			misfit := rules.Misfit(t.call.Operation, err)
+			c.emitEvent(ctx, core.EventCall, t, 0, misfit.Problem)
+			return errors.New(misfit.Reason)
+		}
 	}
 	if h.Find == nil {
 		return action

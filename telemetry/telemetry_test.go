@@ -216,3 +216,12 @@ func TestCountersStartAtZero(t *testing.T) {
 		}
 	}
 }
+
+func TestGaugeFollowsAPause(t *testing.T) {
+	telemetry := New(nil, "refund.create")
+	const gauge = `pawl_kind_paused{kind="refund.create"}`
+	telemetry.OnEvent(t.Context(), pawl.Event{Type: pawl.EventPaused, Kind: "refund.create"})
+	wantMetrics(t, scrape(t, telemetry, gauge), "\n"+gauge+" 1\n")
+	telemetry.OnEvent(t.Context(), pawl.Event{Type: pawl.EventResumed, Kind: "refund.create"})
+	wantMetrics(t, scrape(t, telemetry, gauge), "\n"+gauge+" 0\n")
+}

@@ -120,6 +120,9 @@ func TestScriptsCoverGuideCommands(t *testing.T) {
 		for _, block := range regexp.MustCompile("(?s)```(.*?)```").
 			FindAllStringSubmatch(read(t, "../../docs/"+guide+".md"), -1) {
 			_, code, _ := strings.Cut(block[1], "\n")
+			if strings.Contains(code, "while read") { // see TestManual_OutageLoopsResolveEachOperation
+				continue
+			}
 			prompt := strings.HasPrefix(strings.TrimSpace(code), "$ ")
 			for line := range strings.Lines(code) {
 				line, isCommand := strings.CutPrefix(strings.TrimSpace(line), "$ ")

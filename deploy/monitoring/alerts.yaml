@@ -130,6 +130,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the provider calls of kind {{ $labels.kind }} fail: check the provider, and the log."
           runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
 
+      - alert: PawlKindPaused
+        expr: max by (kind) (pawl_kind_paused) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "New actions of kind {{ $labels.kind }} are held, because its calls fail: check the provider, and your last deploy."
+          runbook_url: https://github.com/pawl-go/pawl/blob/main/docs/operating/monitor.md#what-to-do-about-an-alert
+
       - alert: PawlConnectionsExhausted
         expr: rate(pawl_store_connection_wait_seconds_total[5m]) > 1
         for: 10m

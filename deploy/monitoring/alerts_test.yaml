@@ -154,6 +154,19 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PawlCallsFail", alertstate="firing", kind="debit.create", severity="warning"}', value: 1}
 
+  - name: one of two servers pauses a kind
+    interval: 1m
+    input_series:
+      - {series: 'pawl_store_up{instance="a", realm="shop"}', values: '1x100'}
+      - {series: 'pawl_kind_paused{instance="a", kind="debit.create"}', values: '0x100'}
+      - {series: 'pawl_kind_paused{instance="b", kind="debit.create"}', values: '0x10 1x10 0x80'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PawlKindPaused", alertstate="firing", kind="debit.create", severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 25m}
+
   - name: three calls at a time wait for a connection
     interval: 1m
     input_series:

@@ -15,6 +15,7 @@ headers:
   Authorization: "Bearer {{secrets.key}}"
   Stripe-Version: 2026-08-26.dahlia   # so that upgrading the account can't change the fields below
 call_timeout: 20s
+pause_after: 5   # during an outage, new refunds wait unsent
 
 # [errors]: for 24 hours, requests with the same key create at most one object, and get the first response, even a 500.
 provider:

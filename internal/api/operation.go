@@ -74,7 +74,7 @@ func StatusError(o pawl.Operation) error {
 	if o.Stalled && status.Open() {
 		return rules.StalledError(id)
 	}
-	return rules.StatusError(driver.Operation{ID: id, Status: status})
+	return rules.StatusError(driver.Operation{ID: id, Status: status, Reason: o.Reason})
 }
 
 // Await polls read with backoff until the operation is no longer pending, a read fails, the timeout expires, or ctx is

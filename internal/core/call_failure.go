@@ -73,16 +73,17 @@ func ExplainPending(err, callErr error) error {
 }
 
 // recordTaskCall emits the event of a call that a worker has reported. op is the operation before that report.
-func (g *Gate) recordTaskCall(ctx context.Context, op driver.Operation, outcome rules.Outcome) {
+func (g *Gate) recordTaskCall(ctx context.Context, op *driver.Operation, outcome rules.Outcome, now time.Time) {
 	event := Event{
 		Type: EventCall, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status,
-		Elapsed: max(time.Since(op.OwnedSince), 0), // an estimate, because a report has no duration
+		Elapsed: max(now.Sub(op.OwnedSince), 0), // an estimate, because a report has no duration
 	}
 	if !outcome.IsAnswer() { // its reason can have a provider's text [S2]
 		event.Err = driver.Errorf(driver.ErrUnavailable,
 			"a worker reported its call as %s; pawl history shows the reason", outcome.Type)
 	}
 	g.emitEvent(ctx, event)
+	g.countCall(ctx, op, outcome, now)
 }
 
 // recordTakeover emits the event of a takeover, and that of the previous owner's call if it was never reported.
@@ -94,6 +95,8 @@ func (g *Gate) recordTakeover(ctx context.Context, op driver.Operation) {
 		event.Err = driver.Errorf(driver.ErrUnavailable,
 			"the previous owner didn't report its call within its lease; it may have crashed")
 		g.emitEvent(ctx, event)
+		op.Takeovers-- // as during that call
+		g.countCall(ctx, &op, rules.Outcome{}, op.OwnedSince)
 	}
 }
 

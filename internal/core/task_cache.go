@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"sync/atomic"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -63,7 +64,7 @@ func (g *Gate) reportCachedTask(
 	first := owner{gate: g, ownership: ownership, op: *op}
 	saved, err := first.saveOutcomeFast(ctx, outcome, 0)
 	if saved.ID == op.ID {
-		g.recordTaskCall(ctx, *op, outcome)
+		g.recordTaskCall(ctx, op, outcome, time.Now()) // this write doesn't return the store's time
 	}
 	return saved, err
 }

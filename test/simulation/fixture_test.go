@@ -26,7 +26,7 @@ const (
 func storeTimings() timings.Timings {
 	return timings.Timings{
 		RecoveryInterval: 5 * time.Second,
-		CallWindow:       90 * time.Second,
+		CallWindow:       callWindow,
 		MaxGrantLifetime: 19 * time.Minute,
 		RetainOperations: 20 * time.Minute,
 	}

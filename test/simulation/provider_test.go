@@ -28,9 +28,13 @@ type providerTraits struct {
 	pending        bool // some payments complete only after the response
 	outages        bool
 	notSentPercent int // how many calls get "try later"
+	pauseAfter     int // the kind's setting
 }
 
-const keyLifetime = 2 * time.Minute
+const (
+	keyLifetime = 2 * time.Minute
+	callWindow  = 90 * time.Second
+)
 
 func chooseProviderTraits(r *random) providerTraits {
 	return providerTraits{
@@ -41,17 +45,21 @@ func chooseProviderTraits(r *random) providerTraits {
 		pending:        r.chance(30),
 		outages:        r.chance(40),
 		notSentPercent: pick(r, 0, 10, 50),
+		pauseAfter:     pick(r, 0, 0, 0, 1, 2),
 	}
 }
 
 // timings returns what a handler declares about this provider.
 func (t providerTraits) timings() timings.Kind {
-	if !t.deduplicates {
-		return timings.Kind{}
+	kind := timings.Kind{PauseAfter: t.pauseAfter}
+	if t.deduplicates {
+		kind.Provider = timings.Provider{
+			AtomicKeys: true, SameParameters: true, KeepsKeysFor: keyLifetime, ClockDifference: 10 * time.Second,
+		}
+	} else if t.pauseAfter > 0 {
+		kind.CallWindow = callWindow // a history doesn't last for the default of a day
 	}
-	return timings.Kind{Provider: timings.Provider{
-		AtomicKeys: true, SameParameters: true, KeepsKeysFor: keyLifetime, ClockDifference: 10 * time.Second,
-	}}
+	return kind
 }
 
 // A payment is an entry in the provider's ledger.

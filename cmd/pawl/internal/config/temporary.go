@@ -30,7 +30,10 @@ func LoadRules(path string) (Config, error) {
 			return Config{}, driver.Errorf(driver.ErrMisconfigured,
 				"the kind %q in %s can't be used: %v", name, path, err)
 		}
-		rules.Kinds[name] = Kind{CallTimeout: kind.CallTimeout, Provider: kind.Provider}
+		rules.Kinds[name] = Kind{
+			CallTimeout: kind.CallTimeout, CallWindow: kind.CallWindow,
+			PauseAfter: kind.PauseAfter, Provider: kind.Provider,
+		}
 	}
 	for _, rule := range file.Approvals {
 		rule.StartAtOnce = false // the requester's head start lets a test run the action in its own thread

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
+)
+
+func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
+	t.Parallel()
+	needtest.Programs(t, "awk", "grep", "uniq", "tr")
+	const page = "operating/resolve-operations.md"
+	var calls atomic.Int32
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		calls.Add(1)
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	defer provider.Close()
+	d := newGuideDir(t)
+	d.write("provider.yaml", `{host: "`+provider.URL+`", pause_after: 3, example: {order: "17"},
+  request: {path: /refunds, json: {order: "{{details.order}}", key: "{{operation_id}}"}, succeeded: [200]}}`)
+	d.write("pawl.yaml", `{store: "sqlite:pawl.db", listen: "127.0.0.1:0",
+  credentials: {bob: {token_file: bob.token, principal: bob, rights: [execute]}},
+  kinds: {refund.create: {provider_file: provider.yaml}}}`)
+	d.start()
+	for order := range 4 {
+		body := fmt.Sprintf(`{"under": {"key": "%d"}, "intent": {"kind": "refund.create", "details": {"order": "1"}}}`,
+			order)
+		d.run(`curl -s -H "Authorization: Bearer $(cat bob.token)" -d '` + body + `' ` + d.url + "/v1/operations")
+	}
+	d.run("pawl resolve 3 --for bob failed --reason canceled") // it is held, so this needs no --may-still-run
+	for range 3 {
+		d.awaitLog("pawl: waiting")
+	}
+	causes := d.run(blockWith(t, page, "sh", "left.txt"))
+	if strings.Count(causes, "status 500") != 3 || calls.Load() != 3 {
+		t.Fatalf("after %d calls, the causes are\n%s", calls.Load(), causes)
+	}
+	d.run(`awk 'NR == 1 { print $1, "re_1" }' left.txt > paid.txt; awk 'NR > 1' left.txt > absent.txt`)
+	d.run(blockWith(t, page, "sh", "paid.txt"))
+	if all := d.run("pawl operations"); strings.Count(all, "succeeded") != 1 || strings.Count(all, "failed") != 3 {
+		t.Errorf("afterward, the operations are\n%s", all)
+	}
+}

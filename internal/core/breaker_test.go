@@ -1,0 +1,62 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+func newAction(tenant string, createdAt time.Time) *driver.Operation {
+	return &driver.Operation{ID: uuid.New(), Caller: driver.Caller{Tenant: tenant}, CreatedAt: createdAt}
+}
+
+func TestProbesBackOffAndPreferNewActions(t *testing.T) { // [G9]
+	for isNew, want := range map[bool][]int{
+		true:  {10, 20, 40, 80, 160, 320, 640, 640},
+		false: {20, 40, 80, 160, 320, 620, 940, 940},
+	} {
+		b, now := &breaker{threshold: 1}, time.Now()
+		for pause := range 2 {
+			b.recordFailure(newAction("", now), now)
+			var intervals []int
+			for seconds := 1; len(intervals) < len(want); seconds++ {
+				now = now.Add(time.Second)
+				op := newAction("", time.Time{})
+				if isNew {
+					op.CreatedAt = now
+				}
+				if b.mustWait(op, now) {
+					continue
+				}
+				intervals, seconds = append(intervals, seconds), 0
+				if b.mustWait(op, now) || b.recordFailure(op, now) {
+					t.Fatal("a probe must wait after all, or its failure starts another pause")
+				}
+			}
+			if !slices.Equal(intervals, want) {
+				t.Errorf("pause %d, new actions = %v: probes after %v seconds, want %v", pause, isNew, intervals, want)
+			}
+			b.recordAnswer(uuid.New(), true)
+		}
+	}
+}
+
+func TestBreakerSparesTenantsAndBoundsItsMemory(t *testing.T) { // [G9]
+	b, now := &breaker{threshold: 3}, time.Now()
+	for tenant := range maxSuspects {
+		if got := b.mustWait(newAction("healthy", now), now); got != (tenant >= b.threshold) {
+			t.Fatalf("after %d tenants have failed, another one must wait = %v", tenant, got)
+		}
+		for range 3 {
+			b.recordFailure(newAction(fmt.Sprint(tenant), now), now)
+		}
+	}
+	if len(b.suspects) != maxSuspects || len(b.tenants) != b.threshold {
+		t.Errorf("the breaker keeps %d actions and %d tenants", len(b.suspects), len(b.tenants))
+	}
+}
