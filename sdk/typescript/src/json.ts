@@ -82,6 +82,8 @@ function findOmittedField(value: object): string | undefined {
 }
 
 export function typeName(value: unknown): string {
+  // One class covers TimeoutError, AbortError, and others. Only the standard names have a code.
+  if (value instanceof DOMException && value.code !== 0) return value.name;
   return (typeof value === "object" && value?.constructor?.name) || typeof value;
 }
 
