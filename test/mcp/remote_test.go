@@ -147,6 +147,7 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 	outcomes := map[string]outcome{
 		"first POST": {"succeeded", 2}, "each POST": {escalated, 2}, "resumed stream": {escalated, 1}, "result of a task": {escalated, 1},
 		"400 in place of 404": {escalated, 1}, "404 about the call": {"failed", 1}, "401 on the resumed stream": {escalated, 1},
+		"unauthorized session": {"failed", 1}, "unauthorized token": {"failed", 1},
 	}
 	eachMode(t, slices.Collect(maps.Keys(outcomes)), func(w *fixture) {
 		w.autoApprove()
@@ -162,6 +163,8 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 				fmt.Fprint(out, m.answer(result(`{"task":{"taskId":"t1"}}`)))
 			case call && w.hasMode("400"):
 				http.Error(out, "Bad Request: No valid session ID provided", http.StatusBadRequest)
+			case call && w.hasMode("unauthorized"):
+				http.Error(out, w.mode, http.StatusUnauthorized)
 			case call && w.hasMode("about"):
 				http.Error(out, m.answer(invalid), http.StatusNotFound)
 			case resumed && w.hasMode("401"):
@@ -182,7 +185,10 @@ func TestCallIsSentAgainOnlyAfterItsFirst404(t *testing.T) {
 		w.wantCalls(outcomes[w.mode].posts)
 		w.wantNoText(w.events.String(), `tasks/result in "s2"`)
 		w.wantText(p.send(request("tools/list", `{}`)), createTool)
-		if w.hasMode("400") || w.hasMode("first") {
+		if w.hasMode("token") {
+			w.wantNoText(w.events.String(), `in "s2"`)
+		}
+		if w.hasMode("400") || w.hasMode("first") || w.hasMode("session") {
 			w.wantText(w.events.String(), `initialize in ""; notifications/initialized in "s2"`, `tools/list in "s2"`)
 		}
 	})
