@@ -80,7 +80,7 @@ func (s *Session) Ask(ctx context.Context, body api.Ask) (api.Waiting, error) {
 	})
 }
 
-// Annotate records a fact about a tool call's client, such as that it has exited, on the request that body describes.
+// Annotate records a fact about an agent or a job, such as that it has exited, on the request that body describes.
 // It requires Execute, and has the results of Ask, but never creates or renews a request.
 func (s *Session) Annotate(ctx context.Context, body api.Ask, annotation api.Annotation) (api.Waiting, error) {
 	return s.withRequest(ctx, body, func(d *desk.Desk, by desk.User, r desk.Request) (driver.OperationID, error) {

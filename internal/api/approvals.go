@@ -31,7 +31,7 @@ type Ask struct {
 // An Annotation is a fact about the client of a tool call whose request already exists.
 type Annotation struct {
 	Canceled  bool   `json:"canceled,omitzero"`  // the client canceled its call
-	Exited    bool   `json:"exited,omitzero"`    // the client has disconnected
+	Exited    bool   `json:"exited,omitzero"`    // the client has disconnected, or pawl run has stopped waiting
 	Delivered string `json:"delivered,omitzero"` // the client received the outcome that has this status
 }
 
