@@ -80,6 +80,20 @@ func TestToolCallPageShowsADiffAndTheAgentsExit(t *testing.T) {
 	bob.get("requests/{edit}").wantText(200, "!exited")
 }
 
+func TestPageSaysThatAJobStoppedWaiting(t *testing.T) {
+	s := newSite(t)
+	deploy := commandIntent("helm", "upgrade", "shop")
+	s.ask("alice", "deploy", deploy, "")
+	_, _ = s.as("alice").Annotate(s.Context(), api.Ask{ID: "deploy", Intent: deploy}, api.Annotation{Exited: true})
+	bob := s.signIn("bob")
+	bob.get("").wantText(200, "job stopped waiting", "!still runs")
+	bob.get("requests/{deploy}").wantText(200, "A job stopped waiting", "start_within", "!still runs")
+	s.answer("bob", "deploy", true, "")
+	bob.get("requests/{deploy}").wantText(200, "must be rerun")
+	must.Value(s.as("alice").Ask(s.Context(), api.Ask{ID: "deploy", Intent: deploy}))
+	bob.get("requests/{deploy}").wantText(200, "!stopped waiting")
+}
+
 func TestToolCallPageWarnsAboutTheAgentsOtherCalls(t *testing.T) { // [T7]
 	s := newSite(t)
 	s.ask("alice", "copy", toolCall(`{"sql":"<b>copy\u202e"}`), "")

@@ -26,8 +26,8 @@ type issueCommand struct {
 	Kind             string        `required:"" help:"The kind of action, such as credit.create."`
 	Details          string        `required:"" placeholder:"JSON" help:"The details of the action, as a JSON object."`
 	Lifetime         time.Duration `default:"15m" help:"How long the grant is valid."`
-	Keys             string        `placeholder:"FILE" help:"Also sign the grant with the keys in this file, and print the token."`
-	Signed           bool          `help:"On a server, also sign the grant with the server's keys, and print the token."`
+	Keys             string        `placeholder:"FILE" help:"Also sign the grant with the keys in this file. The output then has the field token, which a script can read with --json."`
+	Signed           bool          `help:"On a server, also sign the grant with the server's keys. The output then has the field token, which a script can read with --json."`
 }
 
 type grantView struct {

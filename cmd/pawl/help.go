@@ -60,6 +60,9 @@ func usageError(err error, parsed *kong.Context) error {
 	}
 	if match := unknownName.FindStringSubmatch(err.Error()); match != nil {
 		message, name := match[1], match[2]
+		if advice := adviceForMissingCommand(name); advice != "" && node == parsed.Model.Node {
+			return driver.Errorf(driver.ErrInvalid, "%s; %s", message, advice)
+		}
 		if meant := suggestName(node, name); meant != "" {
 			return driver.Errorf(driver.ErrInvalid,
 				"%s, did you mean %q? See %s --help", message, meant, node.FullPath())
@@ -67,6 +70,20 @@ func usageError(err error, parsed *kong.Context) error {
 		err = errors.New(message)
 	}
 	return driver.Errorf(driver.ErrInvalid, "%w; see %s --help", err, node.FullPath())
+}
+
+// adviceForMissingCommand says what to use instead of a command that users expect, or returns "" for any other name.
+func adviceForMissingCommand(name string) string {
+	switch name {
+	case "console":
+		return "the server has the console; to try it, run pawl serve --dev, or pawl demo approvals --open"
+	case "list":
+		return "use pawl operations, pawl approvals, or pawl grants"
+	case "token":
+		return "to create a bearer token, save the output of openssl rand -hex 32 in a credential's token_file; " +
+			"for a signed grant, use pawl issue --signed"
+	}
+	return ""
 }
 
 // suggestName returns the flag or subcommand of node that the user probably meant, or "" if there is none.

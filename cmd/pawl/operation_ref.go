@@ -180,7 +180,7 @@ func (ref callerOperationRef) explainMissingKey(grantErr, keyErr error) error {
 	case ref.For == "" && !errors.Is(keyErr, driver.ErrInvalid): // the token has its own user
 		return fmt.Errorf("%w; your own idempotency keys were searched too, and --for names another caller", grantErr)
 	case ref.For == "":
-		return fmt.Errorf("%w; to look for an idempotency key, name its caller with --for", grantErr)
+		return fmt.Errorf("to look for an idempotency key, name its caller with --for; %w", grantErr)
 	case errors.Is(keyErr, driver.ErrInvalid):
 		return fmt.Errorf("%w; idempotency keys weren't searched, because %s", grantErr, keyErr.Error())
 	}

@@ -3,10 +3,21 @@
 package main
 
 import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // A pipeline's token can only execute, which must be enough to find the other form of its run [Q16, Q20].
@@ -46,12 +57,23 @@ credentials:
 // The token's issuers hide the other form's operation, which must not look like a missing one [Q16, Q20].
 func TestRun_OneIDRunsOnceWithALimitedToken(t *testing.T) {
 	t.Parallel()
+	checkOneRunWithALimitedToken(t, "")
+}
+
+// This server never says that the caller has no request.
+func TestRun_OneIDRunsOnceWithALimitedTokenOnVersion13(t *testing.T) {
+	t.Parallel()
+	checkOneRunWithALimitedToken(t, releasedtest.Build(t, releasedtest.Source(t, releasedtest.Eighth)))
+}
+
+func checkOneRunWithALimitedToken(t *testing.T, serverProgram string) {
 	const config = `store: sqlite:pawl.db
 listen: 127.0.0.1:0
 credentials:
   keys: {token_file: app.token, principal: ci, rights: [execute], issuers: [""]}
 `
 	d := startWithTokens(t, config)
+	d.serverProgram = serverProgram
 	realm := regexp.MustCompile(`realm = (\S+)`).FindStringSubmatch(d.run("pawl check"))[1]
 	grants := "  grants: {token_file: bob.token, principal: ci, rights: [execute], issuers: [" + realm + "]}\n"
 	restartWith := func(rules string) {
@@ -74,4 +96,56 @@ credentials:
 	d.run("pawl release deploy")
 	run("app.token", "--key asked", 4, "started nothing", "issuers")
 	run("app.token", "--key new", 0)
+}
+
+// Like Apache, the proxy rejects an encoded slash.
+func TestRun_KeyKeepsItsCommandOnTheHost(t *testing.T) {
+	t.Parallel()
+	d := startWithTokens(t, `store: sqlite:pawl.db
+listen: 127.0.0.1:0
+credentials:
+  app: {token_file: app.token, principal: ci, rights: [execute]}
+  keys: {token_file: bob.token, principal: cron, rights: [execute], issuers: [""]}
+approvals: [{kind: build, free: true}]
+`)
+	forward := httputil.NewSingleHostReverseProxy(must.Value(url.Parse(d.url)))
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sent := string(must.Value(httputil.DumpRequest(r, true)))
+		if strings.Contains(sent, "hunter2") || strings.Contains(r.RequestURI, "%2F") {
+			t.Errorf("the proxy received:\n%s", sent)
+			http.NotFound(w, r)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	// None of these is the caller's request for a deploy.
+	d.run(`pawl issue refs/unused --for ci --kind deploy --details {}
+		pawl issue refs/same --for ci --kind deploy --details {} && pawl run --grant refs/same -- true
+		pawl issue refs/other --for ci --kind deploy --details '{"a":1}' && pawl run --grant refs/other -- true
+		pawl ask refs/built --for ci --kind build --details {}`)
+	run := func(token, key string) (runs int) {
+		out := wantShell(t, d.dir, "PAWL_TOKEN_FILE="+token+" pawl run --server "+proxy.URL+
+			" --kind deploy --timeout 15s --key "+key+" -- echo hunter2", 0)
+		return strings.Count(out, "hunter2\n")
+	}
+	for _, key := range []string{"refs/tags/v1.4", "refs/unused", "refs/same", "refs/other", "refs/built"} {
+		if runs := run("app.token", key) + run("app.token", key); runs != 1 {
+			t.Errorf("%s ran %d times", key, runs)
+		}
+	}
+	if runs := run("bob.token", "refs/tags/v1.4"); runs != 1 {
+		t.Errorf("with a limited token, the command ran %d times", runs)
+	}
+}
+
+func TestRun_KeyDoesNotRunIfItsRequestCannotBeRuledOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := runCommand{actionFlags: actionFlags{Key: "release"}, Command: []string{"true"}}
+		store := &lockedBackend{reason: "unreachable", failures: 1}
+		_, err := c.authorize(t.Context(), store, api.Request{Intent: &api.Intent{Kind: "k", Details: []byte("{}")}})
+		if !errors.Is(err, driver.ErrNotConfirmed) || store.attempts != 1 {
+			t.Errorf("got %v after %d calls, want the first call's error", err, store.attempts)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -33,8 +34,9 @@ import (
 // A deployment is a directory with a server's configuration, and the server's process once it has started.
 type deployment struct {
 	*testing.T
-	dir       string
-	variables []string // added to the environment of each process
+	dir           string
+	variables     []string // added to the environment of each process
+	serverProgram string   // the server's binary, if it isn't this version
 	*exec.Cmd
 	log *bufio.Scanner
 	url string
@@ -96,6 +98,7 @@ func (d *deployment) start() {
 		d.Fatalf("%v: %s", err, migrate.Stderr)
 	}
 	d.Cmd = command(d.T, d.dir, "serve", "--config", path)
+	d.Path = cmp.Or(d.serverProgram, d.Path)
 	d.Env = append(d.Env, d.variables...)
 	d.Stderr = nil
 	log, err := d.StderrPipe()

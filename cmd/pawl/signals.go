@@ -62,11 +62,34 @@ func exit(ctx context.Context, code int) {
 	if len(h.interrupts) == 0 {
 		os.Exit(code)
 	}
-	if self, err := os.FindProcess(os.Getpid()); err == nil && h.canRaise {
-		signal.Reset(os.Interrupt)
-		if self.Signal(os.Interrupt) == nil {
-			time.Sleep(5 * time.Second) // another thread can receive the signal
-		}
+	if h.canRaise {
+		raise(os.Interrupt)
 	}
 	os.Exit(exitInterrupted)
+}
+
+// raise lets a signal end the process, as it does without a handler.
+func raise(s os.Signal) {
+	signal.Reset(s)
+	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(s) == nil {
+		time.Sleep(5 * time.Second) // another thread can receive the signal
+	}
+}
+
+// deferHangup returns a context that SIGHUP cancels, so that the caller can clean up after its terminal has closed. The
+// caller must then call endIfHungUp, which lets that signal end the process.
+func deferHangup(ctx context.Context) (_ context.Context, endIfHungUp func()) {
+	if signal.Ignored(syscall.SIGHUP) { // respect nohup
+		return ctx, func() {}
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	return ctx, func() {
+		stop()
+		signal.Stop(hangups) // waits for a delivery in progress
+		if len(hangups) > 0 {
+			raise(syscall.SIGHUP)
+		}
+	}
 }

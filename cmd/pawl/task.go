@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl"
@@ -64,7 +65,7 @@ type actionFlags struct {
 	Details          string `placeholder:"JSON" help:"The details of the action, as a JSON object. A grant already specifies them."`
 }
 
-func (f actionFlags) buildRequest() (body api.Request, err error) {
+func (f actionFlags) buildRequest(selected backendFlags) (body api.Request, err error) {
 	r := pawl.Request{Caller: pawl.Caller{Principal: f.For, Tenant: f.Tenant, IdentityProvider: f.IdentityProvider}}
 	switch {
 	case f.Grant != "":
@@ -76,8 +77,8 @@ func (f actionFlags) buildRequest() (body api.Request, err error) {
 			"specify the grant with --grant, or an action that needs no approval with --key")
 	}
 	switch {
-	case f.Key != "" && f.Kind == "":
-		err = driver.Errorf(driver.ErrInvalid, "--key needs --kind, the type of action, such as --kind deploy")
+	case f.Key != "" && (f.Kind == "" || selected.selectsNothing()):
+		err = f.missingKeyFlagsError(selected)
 	case f.Key != "":
 		r.Intent, err = pawl.NewIntent(f.Kind, []byte(cmp.Or(f.Details, "{}")))
 	case f.Kind != "" && f.Details != "":
@@ -90,6 +91,25 @@ func (f actionFlags) buildRequest() (body api.Request, err error) {
 		return body, err
 	}
 	return api.RequestOf(r)
+}
+
+// missingKeyFlagsError names all the flags that --key needs, and that the command line lacks.
+func (f actionFlags) missingKeyFlagsError(selected backendFlags) error {
+	server, err := selected.serverURL()
+	if err != nil {
+		return err
+	}
+	var missing []string
+	if f.Kind == "" {
+		missing = append(missing, "--kind, the type of action, such as --kind deploy")
+	}
+	if f.For == "" && server == "" { // a server's token can identify the caller
+		missing = append(missing, "--for, the key's caller, such as --for ci")
+	}
+	if selected.selectsNothing() {
+		missing = append(missing, "--store, PAWL_STORE, or --server, or --dev for the development store")
+	}
+	return driver.Errorf(driver.ErrInvalid, "--key needs %s", strings.Join(missing, "; and "))
 }
 
 // checkTimeout rejects a --timeout that leaves no time for the action.
@@ -110,7 +130,7 @@ type admitCommand struct {
 // Run creates the operation and prints the task. If the grant or key was already used, it prints the existing operation
 // and returns an error. However, if the action never started and the lease has ended, Run takes the operation over.
 func (c *admitCommand) Run(ctx context.Context) error {
-	r, err := c.buildRequest()
+	r, err := c.buildRequest(c.backendFlags)
 	if err = cmp.Or(err, checkTimeout(c.Timeout)); err != nil {
 		return err
 	}

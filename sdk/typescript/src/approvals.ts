@@ -27,7 +27,7 @@ export interface ListOptions {
 }
 
 export interface DecisionOptions extends Approver {
-  /** The reason for the decision, which the requester sees. */
+  /** The reason for the decision. The request's log keeps it, and the requester's error has a denial's reason. */
   why?: string;
 }
 

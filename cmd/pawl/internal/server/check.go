@@ -42,6 +42,11 @@ func Check(ctx context.Context, c config.Config) (report Report, err error) {
 	} else {
 		err = cmp.Or(withMemoryStore(assemble), err)
 	}
+	// The server doesn't log this at each start, because another path is correct behind a proxy that rewrites it.
+	if public := c.Console.URL; public != "" && !hasConsolePath(public) {
+		report.Warnings = append(report.Warnings, "console.url doesn't end with /console/; add that path, "+
+			"unless your proxy forwards this URL to /console/; otherwise, the console's links and styles fail")
+	}
 	if !c.HasClients() {
 		report.Settings = append(report.Settings,
 			"no credentials: commands can use this configuration, but pawl serve can't")

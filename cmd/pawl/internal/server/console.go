@@ -57,6 +57,12 @@ func (p *process) routeConsole(mux *http.ServeMux) error {
 	return nil
 }
 
+// hasConsolePath reports whether a URL ends with the path at which the server mounts the console.
+func hasConsolePath(address string) bool {
+	public, err := url.Parse(strings.TrimSuffix(address, "/"))
+	return err == nil && strings.HasSuffix(public.Path, "/console")
+}
+
 // A consoleCache holds the console handler, and rebuilds it when a reload has changed the sign-in settings. The handler
 // keeps no session state, so rebuilding loses nothing.
 type consoleCache struct {

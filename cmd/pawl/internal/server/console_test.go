@@ -196,3 +196,22 @@ func TestConsole_ReportsOverprivilegedCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckWarnsIfTheConsoleURLLacksItsPath(t *testing.T) {
+	d := deploy(t)
+	d.createStore()
+	for address, want := range map[string]bool{
+		"https://pawl.example":               true,
+		"https://console/":                   true,
+		"https://pawl.example/approvals/":    true,
+		"https://pawl.example/console":       false,
+		"https://pawl.example/pawl/console/": false,
+		"/console/":                          false,
+	} {
+		report, err := Check(t.Context(), d.load("console: {tokens: true, url: '"+address+"'}"))
+		must.Succeed(t, err)
+		if strings.Contains(strings.Join(report.Warnings, "\n"), "console.url") != want {
+			t.Errorf("%s: got the warnings %q", address, report.Warnings)
+		}
+	}
+}
