@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
@@ -55,6 +56,15 @@ func TestRejectedCredentials(t *testing.T) {
 
 	s.observe("first", intent, api.Outcome{Status: api.Succeeded})
 	bob.get("").wantText(200, "!credentials")
+}
+
+func TestHeldActionDoesNotLookHealthy(t *testing.T) {
+	s := newSite(t)
+	request := api.Request{Under: api.Under{"key": "held"}, Intent: new(refund("1.00"))}
+	task := must.Value(s.as("alice").AdmitTask(t.Context(), api.TaskRequest{Request: request}))
+	report := api.TaskReport{Token: task.Task.Token, Outcome: api.Outcome{Status: api.NotSent, Reason: rules.HeldReason}}
+	must.Value(s.as("alice").ReportTask(t.Context(), task.Operation.ID, report))
+	s.signIn("bob").get("operations/"+task.Operation.ID).wantText(200, "holding this action", "!No action is needed")
 }
 
 func TestInboxGroupsByCause(t *testing.T) {

@@ -95,7 +95,7 @@ func describeEvent(e admin.Event) eventText {
 		return eventText{Text: "The operation started"}
 	case "takeover":
 		if e.Reason != "" {
-			return eventText{"", "Recovery took over, and found this last recorded reason", e.Reason, ""}
+			return eventText{"", "Recovery took over", "last recorded reason: " + e.Reason, ""}
 		}
 		return eventText{Text: "Recovery took over"}
 	case "another call":

@@ -22,11 +22,13 @@ func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 	}))
 	defer provider.Close()
 	d := newGuideDir(t)
-	d.write("provider.yaml", `{host: "`+provider.URL+`", pause_after: 3, example: {order: "17"},
+	d.write("provider.yaml", `{host: "`+provider.URL+`", pause_after: 3, try_later: {for: 1h},
+  example: {order: "17"},
   request: {path: /refunds, json: {order: "{{details.order}}", key: "{{operation_id}}"}, succeeded: [200]}}`)
 	d.write("pawl.yaml", `{store: "sqlite:pawl.db", listen: "127.0.0.1:0",
   credentials: {bob: {token_file: bob.token, principal: bob, rights: [execute]}},
   kinds: {refund.create: {provider_file: provider.yaml}}}`)
+	d.run("pawl provider test provider.yaml")
 	d.start()
 	for order := range 4 {
 		body := fmt.Sprintf(`{"under": {"key": "%d"}, "intent": {"kind": "refund.create", "details": {"order": "1"}}}`,

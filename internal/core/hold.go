@@ -27,7 +27,7 @@ func (g *Gate) countCall(ctx context.Context, op *driver.Operation, outcome rule
 	case op.Takeovers > maxCountedTakeovers || outcome.PausesKind || outcome.Misfit:
 	case b.recordFailure(op, now):
 		err := driver.Errorf(driver.ErrUnavailable,
-			"%d actions in a row ended as unknown or not sent, so new ones are held; "+
+			"new actions are held, because %d in a row ended as unknown or not sent; "+
 				"pawl history shows the reason of this operation", b.threshold)
 		g.emitEvent(ctx, Event{Type: EventPaused, Operation: op.ID, Kind: op.Intent.Kind, Err: err})
 	}

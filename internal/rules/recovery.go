@@ -123,7 +123,11 @@ func AfterObservation(status driver.Status, lookup Outcome) Step {
 // empty, explains why the last attempt had no effect.
 func NeverStarted(last string) string {
 	reason := neverStartedPrefix
-	if last != "" {
+	switch last {
+	case "":
+	case HeldReason:
+		reason += "; it was held, because its kind was paused"
+	default:
 		reason += "; the last attempt: " + last
 	}
 	return truncateUTF8(reason, MaxReason)

@@ -95,7 +95,7 @@ func TestLoadRejectsInvalidPayPalFiles(t *testing.T) {
 		{"for: 1d", "for: 30s", "room for a call and its recovery"},
 		{"for: 1d", "for: 1w", "s, m, h, or d"},
 		{"for: 1d", "for: 1d\n  pause: 2h", "try_later.pause"},
-		{"  statuses: [401, 429]\n", "", "needs statuses or codes"},
+		{"  statuses: [401, 429]\n", "  pause: 1s\n", "needs statuses or codes"},
 		{"[401, 429]", "[404]", "both have 404"},
 		{"code_at: [details.0.issue, name]", "code_at: [$.name]", "code_at must be a field path"},
 		{"for: 1d", "for: 1d\n  codes: [two words]", "a code must have"},

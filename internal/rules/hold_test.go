@@ -1,0 +1,22 @@
+package rules
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// If a probe crashes, a history that says "held" would suggest that nothing was sent.
+func TestHoldIsNotRecordedAsAnAttempt(t *testing.T) { // [G9, M12]
+	now := time.Unix(1000, 0)
+	op := driver.Operation{Status: driver.Admitted, CallBy: now.Add(time.Hour)}
+	held := Hold(op, time.Minute, now).Next
+	if entry := replaceOwner(held, time.Minute, "recovery", held.RecoverAt).Entries[0]; entry.Reason != "" {
+		t.Errorf("the takeover has the reason %q", entry.Reason)
+	}
+	if reason := NeverStarted(held.Reason); !strings.Contains(reason, "held") || strings.Contains(reason, "attempt") {
+		t.Errorf("the failure has the reason %q", reason)
+	}
+}
