@@ -340,7 +340,7 @@ func TestConflictOfCallers(t *testing.T) {
 func TestTimelineShowsStepsAndPhases(t *testing.T) {
 	bob := newSite(t).withSampleData().signIn("bob")
 	bob.get("operations/{lost}").wantText(200, "alice requested approval.The parcel", "dana approved this.Checked",
-		"Recovery took over, and 2 more times",
+		"Recovery took over, and 1 more time", "last recorded reason: the provider didn't respond in time",
 		"escalated the operation to an operator", "Waiting for approval 7 min", "In recovery 4 min",
 		"Waiting for an operator 20 min so far")
 	bob.get("operations/{denied}").wantText(200, "dana denied this.", "!revoked the grant")
