@@ -76,9 +76,9 @@ app.get("/payouts/:run", async (request, response) => {
       `<pre>${escapeHtml(text)}</pre><input type="hidden" name="seen" value="${escapeHtml(seen)}">`,
   );
   const summary = `${reviews.length} payouts, ${(cents / 100).toFixed(2)} USD in total, ${warned} with warnings`;
-  response.send(
-    `<!doctype html><title>Payouts</title><form method="post">${rows.join("")}<p>${summary}<p><button>Approve all</button>`,
-  );
+  const head =
+    "<!doctype html><title>Payouts</title><style>pre { white-space: pre-wrap; overflow-wrap: anywhere }</style>";
+  response.send(`${head}<form method="post">${rows.join("")}<p>${summary}<p><button>Approve all</button>`);
 });
 
 app.post("/payouts/:run", async (request, response) => {

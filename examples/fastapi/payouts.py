@@ -81,7 +81,8 @@ async def show_run(run: Run, user: User) -> str:
         for review in reviews
     )
     summary = f"{len(reviews)} payouts, {total:.2f} USD in total, {warned} with warnings"
-    return f'<!doctype html><title>Payouts</title><form method="post">{rows}<p>{summary}<p><button>Approve all</button>'
+    head = "<!doctype html><title>Payouts</title><style>pre { white-space: pre-wrap; overflow-wrap: anywhere }</style>"
+    return f'{head}<form method="post">{rows}<p>{summary}<p><button>Approve all</button>'
 
 
 @app.post("/payouts/{run}", response_class=PlainTextResponse)

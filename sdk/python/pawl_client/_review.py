@@ -80,7 +80,7 @@ def to_review(body: JSON, link: str | None) -> Review:
 
 
 def _describe(body: JSON) -> list[str]:
-    """Returns a line for each field. The values are JSON, so that a requester can't forge a line."""
+    """Returns a line for each value. The values are JSON, so that a requester can't forge a line."""
     fields = {
         "Request": "id",
         "Action": "kind",
@@ -93,9 +93,10 @@ def _describe(body: JSON) -> list[str]:
         "Rule": "rule",
     }
     return [
-        _reveal(f"{label}: {json.dumps(body[name], ensure_ascii=False, separators=(',', ':'))}")
+        _reveal(line)
         for label, name in fields.items()
         if name in body
+        for line in f"{label}: {json.dumps(body[name], ensure_ascii=False, indent=2)}".split("\n")
     ]
 
 

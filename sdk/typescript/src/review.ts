@@ -82,7 +82,7 @@ export function toReview(body: ReviewBody, server: string): Review {
   };
 }
 
-/** Returns a line for each field. The values are JSON, so that a requester can't forge a line. */
+/** Returns a line for each value. The values are JSON, so that a requester can't forge a line. */
 function describe(body: ReviewBody): string[] {
   return Object.entries({
     Request: body.id,
@@ -96,7 +96,7 @@ function describe(body: ReviewBody): string[] {
     Rule: body.rule,
   })
     .filter(([, value]) => value !== undefined)
-    .map(([label, value]) => reveal(`${label}: ${JSON.stringify(value)}`));
+    .flatMap(([label, value]) => `${label}: ${JSON.stringify(value, null, 2)}`.split("\n").map(reveal));
 }
 
 /** Escapes the characters that could hide or reorder text. */
