@@ -34,7 +34,7 @@ type Person struct {
 	Tenant            string
 	IdentityProviders []string
 
-	Roles      []string // compared with Rule.Role
+	Roles      []string // compared with Rule.Role and Rule.ThenRole
 	AnswersFor []string // other tenants whose requests the user can approve or deny; at most 100
 }
 

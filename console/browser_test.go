@@ -42,6 +42,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.withMonth()
 		case "/endings":
 			s.withEndings()
+		case "/steps":
+			s.withTwoSteps()
 		case "/unruly":
 			s.withSampleData().withHostileText()
 		default:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // A namedUser pairs a display name with a principal (user ID). Display names aren't unique, so pages also show the
@@ -73,7 +74,8 @@ func (v *pageContext) Needs(review approvals.Review) template.HTML {
 	switch {
 	case r.Candidates == nil && missing == 1 && r.Allows("approve"):
 		return "only your approval"
-	case len(names) < missing || len(names) > maxNames:
+	case len(names) < missing || len(names) > maxNames,
+		missing > 1 && rules.HasTwoSteps(r.Rule): // the candidates are only those of the first step
 		return renderText(r.WaitsFor)
 	case missing == 1:
 		return template.HTML(joinNames(names, "or"))
@@ -81,6 +83,11 @@ func (v *pageContext) Needs(review approvals.Review) template.HTML {
 		return template.HTML(joinNames(names, "and"))
 	}
 	return template.HTML(fmt.Sprintf("%d approvals from %s", missing, joinNames(names, "or")))
+}
+
+// ForfeitedRole returns the signed-in user's second role, for which approving now would leave the request to others.
+func (v *pageContext) ForfeitedRole(review approvals.Review) string {
+	return v.session.ForfeitedRole(review)
 }
 
 func joinNames(names []string, conjunction string) string {

@@ -89,6 +89,7 @@ func newSite(t *testing.T) *site {
 		approvals.Rule{Kind: "sql.run", AnswerWithin: time.Hour},
 		approvals.Rule{Kind: "coupon.send", Free: true},
 		approvals.Rule{Kind: "limit.raise", Role: "finance"},
+		approvals.Rule{Kind: "wire.send", Role: "lead", ThenRole: "finance"},
 		approvals.Rule{Kind: "mcp.call"},
 		approvals.Rule{Kind: "mcp.urgent", AnswerWithin: time.Hour},
 		approvals.Rule{Kind: "payout.send", People: 2},

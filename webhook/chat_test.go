@@ -149,6 +149,20 @@ func (m *chatFixture) wantPosts(within time.Duration, patterns ...string) []stri
 
 func exactly(text string) string { return "^" + regexp.QuoteMeta(text) + "$" }
 
+func TestChat_NamesTheRoleWhoseTurnItIs(t *testing.T) {
+	withChatFixture(t, func(m *chatFixture) {
+		m.desk = must.Value(approvals.New(m.Context(), m.gate,
+			approvals.Rule{Kind: "deploy", Role: "lead", ThenRole: "finance"}))
+		lead := approvals.Person{Name: "bob", Roles: []string{"lead"}}
+		must.Succeed(m, m.desk.SetPeople(approvals.People{List: []approvals.Person{lead}}))
+		m.start(m.store)
+		id := m.ask("t-1")
+		m.wantPosts(time.Minute, "0 of 2 approvals, now needs someone with the role `lead`")
+		m.approve("bob", id)
+		m.wantPosts(time.Minute, "1 of 2 approvals, now needs someone with the role `finance`")
+	})
+}
+
 func TestChat_PostsEachStageOfARequest(t *testing.T) {
 	for _, mattermost := range []bool{false, true} {
 		withChatFixture(t, func(m *chatFixture) {

@@ -173,3 +173,21 @@ for late in ("tasks",), ("tasks", "confirm"):
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
+
+func TestManual_LeadAndThenFinance(t *testing.T) {
+	t.Parallel()
+	d := newGuideDir(t)
+	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, "guides/approvals.md", "yaml", "then_role"))
+	d.run("pawl migrate")
+	d.runFailing(`pawl ask t --for alice --kind refund.create --details '{"amount": "900.00", "currency": "USD"}'`, "")
+	d.runFailing("echo yes | pawl approve t --by fay --role finance", "decides first")
+	for _, step := range []struct{ script, want string }{
+		{script: "echo yes | pawl approve t --by bob --role lead", want: "still needs 1 person with the role finance"},
+		{script: "echo yes | pawl approve t --by fay --role finance", want: "approved, with 2 of 2"},
+		{script: "pawl run --grant t -- true && pawl operations --csv", want: "bob, fay"},
+	} {
+		if out := d.run(step.script); !strings.Contains(out, step.want) {
+			t.Errorf("%s: want %q in:\n%s", step.script, step.want, out)
+		}
+	}
+}

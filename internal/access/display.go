@@ -34,6 +34,15 @@ func (s *Session) LimitOf(r approvals.Review) (desk.Limit, bool) {
 	return s.gates.desk.LimitOf(r.Rule)
 }
 
+// ForfeitedRole returns the role for which someone else must approve a request if this user approves it now, although
+// the user has that role too. It returns "" if there is none, and doesn't use the store.
+func (s *Session) ForfeitedRole(r approvals.Review) string {
+	if s.gates.desk == nil {
+		return ""
+	}
+	return s.gates.desk.ForfeitedRole(s.describeUser(s.credential.Caller, nil), desk.Review(r))
+}
+
 // People returns the people list. Like NameOf, it checks no permission.
 func (s *Session) People() *desk.People { return s.gates.people() }
 

@@ -120,14 +120,14 @@ func (d *Desk) coversTenant(p User, req *driver.Request) bool {
 // checkEligible returns an error unless the rule accepts decisions from this user. The user needs the rule's role, and
 // must be the requester under a requester-only rule.
 func (d *Desk) checkEligible(user User, req *driver.Request, r rule) error {
-	switch {
+	switch role := r.step().Role; {
 	case r.Free:
 		return errRefused("no_rule", "this action needs no decision; it is auto-approved on submission")
 	case r.OnlyAsker && !d.isRequester(user, req):
 		return errRefused("role", "only %q can confirm this request", req.For.Principal)
-	case r.Role != "" && !slices.Contains(d.People().Roles(user.Caller, user.Groups), r.Role):
+	case role != "" && !slices.Contains(d.People().Roles(user.Caller, user.Groups), role):
 		return errRefused("role", "%q needs the role %q among the caller's scopes to approve or deny this request",
-			user.Principal, r.Role)
+			user.Principal, role)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ type RoleGap struct {
 func (d *Desk) RoleGapOf(user User) *RoleGap {
 	roles := d.People().Roles(user.Caller, user.Groups)
 	if !slices.ContainsFunc(d.rules, func(r rule) bool { return r.Role != "" }) ||
-		slices.ContainsFunc(d.rules, func(r rule) bool { return slices.Contains(roles, r.Role) }) {
+		slices.ContainsFunc(stepsOf(d.rules...), func(r rule) bool { return slices.Contains(roles, r.step().Role) }) {
 		return nil
 	}
 	return &RoleGap{AllRules: !slices.ContainsFunc(d.rules, func(r rule) bool { return !r.Free && r.Role == "" })}

@@ -6,8 +6,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // The formats in this file are frozen. Other versions of Pawl that share the store compute the same values, and compare
@@ -26,17 +28,21 @@ func (r rule) storedText() string {
 	if r.UpTo != "" {
 		s += " up to " + r.UpTo
 	}
+	s += ": "
+	if r.ThenRole != "" {
+		s += rules.FirstStepText
+	}
 	switch {
 	case r.PerDay > 0:
-		return s + fmt.Sprintf(": free, %d a day", r.PerDay)
+		return s + fmt.Sprintf("free, %d a day", r.PerDay)
 	case r.People == 0:
-		return s + ": free"
+		return s + "free"
 	case r.OnlyAsker:
-		s += ": only the asker"
+		s += "only the asker"
 	case r.People == 1:
-		s += ": 1 person"
+		s += "1 person"
 	default:
-		s += fmt.Sprintf(": %d people", r.People)
+		s += fmt.Sprintf("%d people", r.People)
 	}
 	if r.SelfApproval && !r.OnlyAsker {
 		s += " (the asker counts)"
@@ -44,11 +50,17 @@ func (r rule) storedText() string {
 	if r.Role != "" {
 		s += " with the role " + r.Role
 	}
+	if r.ThenRole != "" {
+		s += rules.ThenRoleText + r.ThenRole
+	}
+	if r.isSecondStep {
+		s += rules.SecondStepText
+	}
 	return s
 }
 
 var storedRulePattern = regexp.MustCompile(
-	`(?s)^([^ :]+)(?: up to (.+?))?: (only the asker|1 person|\d+ people)` +
+	`(?s)^([^ :]+)(?: up to (.+?))?: (?:first )?(only the asker|1 person|\d+ people)` +
 		`( \(the asker counts\))?(?: with the role (.+))?$`)
 
 // parseStoredRule is the inverse of storedText, for rules that require approvers. It fails closed: text that it can't
@@ -56,12 +68,16 @@ var storedRulePattern = regexp.MustCompile(
 func parseStoredRule(text string, approvers int) rule {
 	var r rule
 	r.People = approvers
-	if parts := storedRulePattern.FindStringSubmatch(text); parts != nil {
+	if parts := storedRulePattern.FindStringSubmatch(rules.WholeRule(text)); parts != nil {
 		r.Kind = parts[1]
 		r.UpTo = parts[2]
 		r.OnlyAsker = parts[3] == "only the asker"
 		r.SelfApproval = parts[4] != ""
 		r.Role = parts[5]
+	}
+	if rules.HasTwoSteps(text) {
+		r.Role, r.ThenRole, _ = strings.Cut(r.Role, rules.ThenRoleText)
+		r.isSecondStep = text != rules.WholeRule(text)
 	}
 	if r.storedText() != text {
 		return rule{Rule: Rule{Kind: text, People: approvers, Role: "(unknown)"}}

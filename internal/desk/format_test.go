@@ -28,6 +28,10 @@ func TestFormatOfRule(t *testing.T) {
 			want: "credit.create up to 500.00 USD: 2 people (the asker counts) with the role lead",
 		},
 		{
+			rule: Rule{Kind: "pay", Role: "a, then 1 person with the role b (second step)"},
+			want: "pay: 1 person with the role a, then 1 person with the role b (second step)",
+		},
+		{
 			rule: Rule{Kind: "deploy", Amount: "a", Currency: "c", AnswerWithin: time.Minute, MaxWaiting: 3},
 			want: "deploy: 1 person",
 		},
@@ -44,6 +48,20 @@ func TestFormatOfRule(t *testing.T) {
 		if !r.Free &&
 			(read.storedText() != got || read.Role != r.Role || read.requesterCanApprove() != r.requesterCanApprove()) {
 			t.Errorf("%+q is read as %+v", got, read.Rule)
+		}
+	}
+}
+
+// Without the word "first", version 1.3 reads both roles as one, and can approve without the second step.
+func TestFormatOfTwoSteps(t *testing.T) { // [Q22]
+	const whole = "pay up to 500 USD: first 2 people with the role lead, then 1 person with the role finance"
+	steps := stepsOf(rule{Rule: Rule{Kind: "pay", UpTo: "500 USD", People: 2, Role: "lead", ThenRole: "finance"}})
+	for i, want := range []string{whole, whole + " (second step)"} {
+		if got := steps[i].storedText(); got != want {
+			t.Errorf("got %+q, want %+q", got, want)
+		}
+		if read := parseStoredRule(want, 2); read != steps[i] {
+			t.Errorf("%+q is read as %+v", want, read)
 		}
 	}
 }

@@ -15,10 +15,16 @@ import (
 // This file describes the approval rules and simulates approvals, for pawl check. A simulation runs the same decision
 // code as a real request, but never uses the store.
 
-// A ResolvedRule is a configured approval rule with its defaults applied.
+// A ResolvedRule is a configured approval rule, or one of its two steps, with its defaults applied.
 type ResolvedRule struct {
 	Rule
 	Text string // the rule as it is stored in a request's log
+}
+
+// SecondStep returns the step that follows r, which must have a ThenRole.
+func (r ResolvedRule) SecondStep() ResolvedRule {
+	second := rule{Rule: r.Rule, isSecondStep: true}
+	return ResolvedRule{Rule: second.step(), Text: second.storedText()}
 }
 
 // ResolvedRules returns the rules, sorted by kind and then by ascending limit. Fields that have no effect are zero.
@@ -27,7 +33,7 @@ func (d *Desk) ResolvedRules() (list []ResolvedRule) {
 	slices.SortFunc(sorted, func(a, b rule) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), a.compareAmountLimit(b), strings.Compare(a.UpTo, b.UpTo))
 	})
-	for _, r := range sorted {
+	for _, r := range stepsOf(sorted...) {
 		if r.maxAmount == nil {
 			r.Amount, r.Currency = "", ""
 		}
@@ -35,7 +41,7 @@ func (d *Desk) ResolvedRules() (list []ResolvedRule) {
 			r.MaxWaiting = 0
 		}
 		r.SelfApproval = r.SelfApproval && !r.OnlyAsker
-		list = append(list, ResolvedRule{Rule: r.Rule, Text: r.storedText()})
+		list = append(list, ResolvedRule{Rule: r.step(), Text: r.storedText()})
 	}
 	return list
 }
@@ -60,7 +66,7 @@ func (d *Desk) Simulate(r ResolvedRule, tenant string) *Simulation {
 		AskedAt:  now,
 		AnswerBy: now.Add(r.AnswerWithin),
 		Log: []driver.RequestEntry{
-			{At: now, Type: rules.EntryAsked, By: requester, Rule: r.Text, People: r.People},
+			{At: now, Type: rules.EntryAsked, By: requester, Rule: rule{Rule: r.Rule}.storedText(), People: r.People},
 		},
 	}
 	// The rule gets no maxAmount, so that it covers the empty details.
@@ -81,7 +87,7 @@ func (d *Desk) NextRule(t *Simulation) (ResolvedRule, bool) {
 	if err != nil {
 		return ResolvedRule{}, false
 	}
-	return ResolvedRule{Rule: r.Rule, Text: r.storedText()}, true
+	return ResolvedRule{Rule: r.step(), Text: r.storedText()}, true
 }
 
 // NextApprover returns a user for a credential that lets anyone approve: the real requester if only they can confirm,

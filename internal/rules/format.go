@@ -114,3 +114,29 @@ const ToolWithdrawn = "Pawl withdrew it, because it was queued behind the reques
 
 // ToolOverdue is the reason of a tool call whose proxy still waits for the tool after the timeout.
 const ToolOverdue = "the tool was still running at its timeout"
+
+// The parts of the stored text of an approval rule with two steps, as in
+// "pay: first 1 person with the role lead, then 1 person with the role finance".
+const (
+	// FirstStepText keeps versions up to 1.3 from parsing the text, so they fail closed. Without it, they can take the
+	// first step for the whole rule.
+	FirstStepText = "first "
+	// ThenRoleText separates the roles.
+	ThenRoleText = ", then 1 person with the role "
+	// SecondStepText ends the text in a decision of the second step.
+	SecondStepText = " (second step)"
+)
+
+// HasTwoSteps reports whether the stored text of a rule names a second role.
+func HasTwoSteps(rule string) bool {
+	_, approvers, _ := strings.Cut(rule, ": ")
+	return strings.HasPrefix(approvers, FirstStepText)
+}
+
+// WholeRule returns the stored text of a rule without the mark of its second step.
+func WholeRule(rule string) string {
+	if !HasTwoSteps(rule) {
+		return rule
+	}
+	return strings.TrimSuffix(rule, SecondStepText)
+}

@@ -1,7 +1,7 @@
 // Several approvers work through one inbox.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newPage, open } from "./browser.js";
+import { newPage, open, says } from "./browser.js";
 
 for (const [size, limit] of [[2, 70], [4, 80]]) test(`${size} approvers need at most ${limit} decisions for 60 requests`, async t => {
   const { url, api } = await open(t, {}, "queue");
@@ -29,4 +29,19 @@ for (const [size, limit] of [[2, 70], [4, 80]]) test(`${size} approvers need at 
   t.diagnostic(`${decisions} decisions`);
   assert.ok(decisions <= limit);
   assert.deepEqual((await api("approvals?status=waiting")).approvals, []);
+});
+
+test("a lead approves, and then finance", async t => {
+  const { url, api } = await open(t, {}, "steps");
+  for (const [token, progress] of [["bob", "0 of 2 approved"], ["dana", "1 of 2 approved"]]) {
+    const page = await newPage(t, {});
+    await page.request.post(url("sign-in"), { form: { token } });
+    await page.goto(url(""));
+    await page.locator("td.what a").click();
+    await says(page, progress);
+    await page.getByRole("button", { name: "Approve" }).click();
+    await says(page, "You approved");
+  }
+  const { status, approved } = await api("approvals/wire");
+  assert.deepEqual([status, approved], ["approved", ["bob", "dana"]]);
 });

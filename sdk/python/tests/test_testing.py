@@ -23,6 +23,15 @@ class KitTest(RefundTestCase):
         self.assertEqual((result.value, result.decided_by), ("re_17", "carol"))
         self.assertEqual(self.threads, [threading.current_thread()])
 
+    def test_lead_and_then_finance(self) -> None:
+        with TemporaryServer(self.pawl, [{**RULES[0], "then_role": "finance"}]) as server:
+            self.ask("17")
+            self.assertRaisesRegex(NotAllowed, "decides first", server.approve, "refund-17", roles=["finance"])
+            self.pawl.approve(self.pawl.inbox(**LEAD).reviews[0].seen or "", **LEAD)
+            self.assertRaises(NotAllowed, server.approve, "refund-17", by="carol", roles=["lead"])
+            self.assertEqual(len(self.pawl.inbox(user="fay", roles=["finance"]).reviews), 1)
+            self.assertEqual(server.approve("refund-17", by="fay").value, "re_17")
+
     def test_approve_runs_what_the_application_approved(self) -> None:
         with TemporaryServer(self.pawl, RULES) as server:
             self.ask("17")

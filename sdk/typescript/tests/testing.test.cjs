@@ -17,6 +17,16 @@ test("the last approval runs the action here", async (t) => {
   assert.deepEqual([result.value, result.decidedBy, transactions], ["re_17", "carol", ["test"]]);
 });
 
+test("a lead approves, and then finance", async (t) => {
+  const { pawl, server, ask } = await setUp(t, { approvals: [{ ...approvals[0], then_role: "finance" }] });
+  await ask("17");
+  await assert.rejects(server.approve("refund-17", { roles: ["finance"] }), /decides first/);
+  await pawl.approve((await pawl.inbox(lead)).reviews[0].seen, lead);
+  await assert.rejects(server.approve("refund-17", { by: "carol", roles: ["lead"] }), NotAllowed);
+  assert.equal((await pawl.inbox({ user: "fay", roles: ["finance"] })).reviews.length, 1);
+  assert.equal((await server.approve("refund-17", { by: "fay" })).value, "re_17");
+});
+
 test("approve runs what the application approved", async (t) => {
   const { pawl, server, ask, transactions } = await setUp(t);
   await ask("17");

@@ -19,6 +19,7 @@ type Rule struct {
 	Free         bool          `yaml:"free,omitempty" help:"Auto-approval: Pawl approves and records the request immediately."`
 	People       uint          `yaml:"people,omitempty" help:"The number of distinct approvers required, at most 10. The default is 1."`
 	Role         string        `yaml:"role,omitempty" help:"The role that each approver needs, from a scope, people, or roles. By default, any user in the tenant with the approve permission can decide."`
+	ThenRole     string        `yaml:"then_role,omitempty" help:"The role of one more approver, who decides after those with role, and must be another person."`
 	SelfApproval bool          `yaml:"self_approval,omitempty" help:"Allow the requester to be an approver. Pawl records the self-approval. The default is false."`
 	AnswerWithin time.Duration `yaml:"answer_within,omitempty" help:"How long approvers have to respond. The default is 24h."`
 	StartWithin  time.Duration `yaml:"start_within,omitempty" help:"How long an approved action has to start. The default is 15m."`
@@ -48,7 +49,7 @@ func (c Config) Rules() (rules []desk.Rule) {
 	for _, r := range c.Approvals {
 		rules = append(rules, desk.Rule{
 			Kind: r.Kind, UpTo: r.UpTo, Amount: r.Amount, Currency: r.Currency,
-			Free: r.Free, People: int(r.People), Role: r.Role,
+			Free: r.Free, People: int(r.People), Role: r.Role, ThenRole: r.ThenRole,
 			SelfApproval: r.SelfApproval, AnswerWithin: r.AnswerWithin, StartWithin: r.StartWithin,
 			MaxWaiting: int(r.MaxWaiting), PerDay: int(r.PerDay), OnlyAsker: r.OnlyAsker, StartAtOnce: r.StartAtOnce,
 		})

@@ -161,7 +161,7 @@ func (c Config) unusedRoleWarnings() (warnings []string) {
 	}
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {
-		if !slices.ContainsFunc(c.Approvals, func(r Rule) bool { return r.Role == role }) {
+		if !slices.ContainsFunc(c.Approvals, func(r Rule) bool { return r.Role == role || r.ThenRole == role }) {
 			warnings = append(warnings,
 				fmt.Sprintf("people or roles has the role %q, which no rule needs; check its spelling", role))
 		}

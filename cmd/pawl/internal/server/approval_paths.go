@@ -60,7 +60,23 @@ func (s surveyor) findPaths(r desk.ResolvedRule) []approvalPath {
 	for _, method := range s.signInMethods() {
 		signedIn = append(signedIn, s.findSignInPaths(method, r)...)
 	}
-	return slices.Concat(personal, signedIn, applications)
+	return slices.Concat(s.spareSecondStep(r, slices.Concat(personal, signedIn)), applications)
+}
+
+// spareSecondStep moves the users who could also approve in r's second step to the end, so that a simulation doesn't
+// use them up in the first.
+func (s surveyor) spareSecondStep(r desk.ResolvedRule, paths []approvalPath) []approvalPath {
+	if r.ThenRole == "" {
+		return paths
+	}
+	rank := map[string]int{}
+	for _, path := range s.findPaths(r.SecondStep()) {
+		if path.Person != "" { // a group has more members
+			rank[path.Person] = 1
+		}
+	}
+	slices.SortStableFunc(paths, func(a, b approvalPath) int { return rank[a.Person] - rank[b.Person] })
+	return paths
 }
 
 // probeTenants records in path the tenants in which its approval counts under r, and reports whether there are any. It

@@ -90,6 +90,9 @@ func (p *process) updateSurvey() {
 		surveyed, maxApprovals := s.surveyRule(r)
 		found.Rules = append(found.Rules, surveyed)
 		switch {
+		case surveyed.CanBeMet && r.ThenRole != "" && s.canUseUpSecondStep(r):
+			p.warn(fmt.Sprintf("a request under the rule %q gets stuck if those who have both roles approve first; "+
+				"give the role %q to someone else too", r.Text, r.ThenRole))
 		case surveyed.CanBeMet:
 		case !found.DirectOnly:
 			p.warn(unsatisfiableRuleWarning(r, maxApprovals, s.desk.People().Domain()))
@@ -168,25 +171,46 @@ func (s surveyor) surveyRule(r desk.ResolvedRule) (_ SurveyedRule, maxApprovals 
 	for _, path := range paths {
 		surveyed.Approvers = append(surveyed.Approvers, path.EligibleApprover)
 	}
+	required := r.People
+	if r.ThenRole != "" {
+		paths = append(paths, s.findPaths(r.SecondStep())...)
+		required++
+	}
+	maxApprovals = s.countApprovals(r, paths, required)
+	surveyed.CanBeMet = maxApprovals == required
+	return surveyed, maxApprovals
+}
+
+// canUseUpSecondStep reports whether r's second step can be left without approvers, because they approved in the first.
+func (s surveyor) canUseUpSecondStep(r desk.ResolvedRule) bool {
+	second := s.findPaths(r.SecondStep())
+	return s.countApprovals(r, slices.Concat(second, s.findPaths(r), second), r.People+1) <= r.People
+}
+
+// countApprovals tries paths in order, and returns the most approvals that count in any tenant, up to required.
+func (s surveyor) countApprovals(r desk.ResolvedRule, paths []approvalPath, required int) (maxApprovals int) {
 	for _, tenant := range append([]string{anotherTenant}, s.tenants...) {
-		if maxApprovals == r.People {
+		if maxApprovals == required {
 			break
 		}
 		sim := s.desk.Simulate(r, tenant)
 		for _, path := range paths {
 			// Keep using a path until its approvals stop counting, because it can represent many users.
 			for more := path.AnyTenant || slices.Contains(path.Tenants, tenant); more &&
-				sim.ApprovalCount() < r.People; {
+				sim.ApprovalCount() < required; {
 				more = path.approve(sim, tenant)
 			}
 		}
 		maxApprovals = max(maxApprovals, sim.ApprovalCount())
 	}
-	surveyed.CanBeMet = maxApprovals == r.People
-	return surveyed, maxApprovals
+	return maxApprovals
 }
 
 func unsatisfiableRuleWarning(r desk.ResolvedRule, maxApprovals int, peopleDomain string) string {
+	if maxApprovals == r.People { // the first step can be met
+		return fmt.Sprintf("the rule %q can never be met here: no other approver is left for the role %q; "+
+			"correct the rule, or add approvers", r.Text, r.ThenRole)
+	}
 	needs := "the approve permission for that kind"
 	if r.Role != "" {
 		needs = fmt.Sprintf("the role %q and %s", r.Role, needs)

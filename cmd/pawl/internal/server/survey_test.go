@@ -93,6 +93,30 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 	}
 }
 
+func TestSurveyWarnsIfNobodyIsLeftForTheSecondStep(t *testing.T) {
+	d := deploy(t)
+	user := func(name, roles string) string {
+		return d.token(name, fmt.Sprintf("rights: [approve], scopes: [%s], principal: %s", roles, name))
+	}
+	lead, finance, both := user("bob", "lead"), user("fay", "finance"), user("ann", "lead, finance")
+	for users, want := range map[string]string{
+		lead + finance:                      "",
+		both + finance:                      "",
+		both + user("kim", "lead, finance"): "",
+		both + lead:                         "gets stuck",
+		both:                                `no other approver is left for the role "finance"`,
+		lead:                                `no one has the role "finance"`,
+		finance:                             `no one has the role "lead"`,
+	} {
+		d.withServer(users+"approvals: [{kind: pay, role: lead, then_role: finance}]", func(p *process) {
+			got := strings.Join(p.warnings, "\n")
+			if !strings.Contains(got, want) || want == "" && strings.Contains(got, "the rule") {
+				t.Errorf("with\n%sgot the warnings %q, want %q", users, got, want)
+			}
+		})
+	}
+}
+
 // Each credential tries to approve a real request for each tenant and rule.
 func TestSurveyAgreesWithRealApprovals(t *testing.T) {
 	d := deploy(t)

@@ -27,8 +27,10 @@ func RunTemporary(ctx context.Context, rules config.Config, ready func(Temporary
 		server.Approver += "@" + rules.PeopleDomain
 	}
 	for _, rule := range rules.Approvals {
-		if rule.Role != "" && !slices.Contains(server.Roles, rule.Role) {
-			server.Roles = append(server.Roles, rule.Role)
+		for _, role := range []string{rule.Role, rule.ThenRole} {
+			if role != "" && !slices.Contains(server.Roles, role) {
+				server.Roles = append(server.Roles, role)
+			}
 		}
 	}
 	credential := func(principal, token string, rights ...service.Right) config.Credential {
