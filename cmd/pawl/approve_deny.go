@@ -216,6 +216,9 @@ func (a approverFlags) sendDecision(
 	}
 	const summary = "%q is %s by you. Its status is %s, with %d of %d approvals."
 	report = display.Table{{fmt.Sprintf(summary, r.ID, pastTense, r.Status, len(r.Approved), r.People)}}
+	if remark := display.AbandonedRemark(r); remark != "" && r.Status == rules.RequestApproved {
+		report = append(report, []any{remark})
+	}
 	if r.WaitsFor != "" && rules.HasTwoSteps(r.Rule) {
 		report = append(report, []any{"It still needs " + r.WaitsFor + "."})
 	}

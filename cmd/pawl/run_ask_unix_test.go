@@ -47,7 +47,9 @@ func TestRun_ApproverSeesThatTheJobStoppedWaiting(t *testing.T) {
 			continue
 		}
 		c := startWaiting()
-		must.Succeed(t, c.Process.Signal(sent))
+		for range 100 { // timeout(1) sends two, and the kernel merges those that arrive together
+			_ = c.Process.Signal(sent)
+		}
 		exitCode(t, c)
 		if got := c.ProcessState.String(); got != want {
 			t.Errorf("%v: got %s, want %s", sent, got, want)
@@ -55,9 +57,8 @@ func TestRun_ApproverSeesThatTheJobStoppedWaiting(t *testing.T) {
 		wantNotice("after the signal "+sent.String(), true)
 	}
 
-	rerun := startWaiting()
-	wantShell(t, dir, "echo yes | pawl approve release --config pawl.yaml", 0)
-	if code := exitCode(t, rerun); code != 0 {
-		t.Errorf("the rerun exited with %d", code)
-	}
+	wantShell(t, dir, "echo yes | pawl approve release --config pawl.yaml", 0, "Rerun the job now")
+	wantShell(t, dir, "pawl approvals release --config pawl.yaml", 0, "Rerun the job now")
+	wantShell(t, dir, "pawl "+job+" -- true", 0)
+	wantNotice("after the rerun", false)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -19,6 +20,7 @@ type signalHandler struct {
 	stops      chan os.Signal
 	interrupts chan os.Signal // never read, so it records a SIGINT even if a command handles signals itself
 	canRaise   bool           // whether an unhandled SIGINT terminates this process
+	hasCleanup atomic.Bool    // see allowCleanup
 }
 
 type signalHandlerKey struct{}
@@ -39,6 +41,9 @@ func handleSignals() context.Context {
 		surviveBrokenPipe() // Ctrl-C also ends the reader of a pipeline, such as tee
 		cancel()
 		<-h.stops
+		if h.hasCleanup.Load() { // timeout(1) signals both this process and its group
+			time.Sleep(cleanupTimeout)
+		}
 		exit(ctx, exitInterrupted)
 	}()
 	return ctx
@@ -76,16 +81,25 @@ func raise(s os.Signal) {
 	}
 }
 
-// deferHangup returns a context that SIGHUP cancels, so that the caller can clean up after its terminal has closed. The
-// caller must then call endIfHungUp, which lets that signal end the process.
-func deferHangup(ctx context.Context) (_ context.Context, endIfHungUp func()) {
-	if signal.Ignored(syscall.SIGHUP) { // respect nohup
+// cleanupTimeout is the time that allowCleanup leaves after a second signal.
+const cleanupTimeout = 2 * time.Second
+
+// allowCleanup lets the caller clean up after the signals that would otherwise end the process at once: SIGHUP, which
+// cancels the returned context, and a second SIGINT or SIGTERM. The caller must then call done, which lets a SIGHUP take
+// effect.
+func allowCleanup(ctx context.Context) (_ context.Context, done func()) {
+	h, ok := ctx.Value(signalHandlerKey{}).(*signalHandler)
+	if !ok {
 		return ctx, func() {}
 	}
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	h.hasCleanup.Store(true)
+	hangups, stop := make(chan os.Signal, 1), func() {}
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
+		signal.Notify(hangups, syscall.SIGHUP)
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+	}
 	return ctx, func() {
+		h.hasCleanup.Store(false)
 		stop()
 		signal.Stop(hangups) // waits for a delivery in progress
 		if len(hangups) > 0 {

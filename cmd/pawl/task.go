@@ -107,7 +107,7 @@ func (f actionFlags) missingKeyFlagsError(selected backendFlags) error {
 		missing = append(missing, "--for, the key's caller, such as --for ci")
 	}
 	if selected.selectsNothing() {
-		missing = append(missing, "--store, PAWL_STORE, or --server, or --dev for the development store")
+		missing = append(missing, "one of --store, --config, --server, and --dev (the development store)")
 	}
 	return driver.Errorf(driver.ErrInvalid, "--key needs %s", strings.Join(missing, "; and "))
 }

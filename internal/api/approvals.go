@@ -28,7 +28,7 @@ type Ask struct {
 	Stop <-chan struct{} `json:"-"` // lets the server end that wait early
 }
 
-// An Annotation is a fact about the client of a tool call whose request already exists.
+// An Annotation is a fact about the client of a tool call, or about a job, whose request already exists.
 type Annotation struct {
 	Canceled  bool   `json:"canceled,omitzero"`  // the client canceled its call
 	Exited    bool   `json:"exited,omitzero"`    // the client has disconnected, or pawl run has stopped waiting

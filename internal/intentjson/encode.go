@@ -4,6 +4,7 @@ package intentjson
 import (
 	"errors"
 	"fmt"
+
 	jsonv2 "github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
