@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/text/unicode/bidi"
 
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // renderText escapes an untrusted value as HTML. So that the value can't deceive an approver, it shows misleading

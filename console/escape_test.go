@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 func TestTextEscapesHTMLAndMarksMisleadingCharacters(t *testing.T) {

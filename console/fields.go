@@ -8,8 +8,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 // A field is one leaf value or list of strings in an action's JSON details, prepared for display. Its Name is a path,

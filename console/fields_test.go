@@ -10,8 +10,8 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 var htmlTag = regexp.MustCompile(`<[^>]*>`)

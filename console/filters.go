@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 )
 
 // This file reads and writes the query parameters that all lists and their exports share.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 var placeholder = regexp.MustCompile(`\{[^{}]+\}`)

@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/text/audience"
 	"github.com/pawl-go/pawl/service"
 )
 

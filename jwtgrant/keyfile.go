@@ -19,7 +19,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // Key states. A key is distributed as "next" before it signs, so that a rotation never produces a grant that another

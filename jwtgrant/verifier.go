@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/keyset"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 // Issuer is an external service whose signed grants a [Verifier] accepts.

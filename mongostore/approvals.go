@@ -10,7 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storekit/storehint"
 )
 
 // Consider implements [driver.Approver]. It calls decide with the records under an ID, and atomically saves the

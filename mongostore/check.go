@@ -13,9 +13,9 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storecheck"
-	"github.com/pawl-go/pawl/internal/storehint"
-	"github.com/pawl-go/pawl/internal/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit/storemsg"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 

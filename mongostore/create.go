@@ -7,8 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/audience"
-	"github.com/pawl-go/pawl/internal/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit/storemsg"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 type index struct {

@@ -15,7 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 )
 
 // The MongoDB error codes that the store handles specially.

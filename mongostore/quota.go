@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit/storemsg"
 )
 
 // RequireCounting implements [driver.Counter]. It enables auto-approval quotas, and permanently locks out

@@ -10,7 +10,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit/storemsg"
 	"github.com/pawl-go/pawl/timings"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/pawl-go/pawl/internal/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit/storecheck"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	asking "github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"

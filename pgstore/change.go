@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 // A lockedOperation is an operation whose row the current transaction has locked.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 func misconfigured(format string, args ...any) error {

@@ -11,7 +11,7 @@ import (
 	asking "github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storekit/storehint"
 )
 
 type note struct{ Text string }

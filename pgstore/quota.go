@@ -5,7 +5,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit/storemsg"
 )
 
 var _ driver.Counter = (*Store)(nil)

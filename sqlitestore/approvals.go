@@ -9,8 +9,8 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
-	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 var _ driver.Approver = (*Store)(nil)

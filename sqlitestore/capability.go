@@ -10,8 +10,8 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
-	"github.com/pawl-go/pawl/internal/namedsql"
-	"github.com/pawl-go/pawl/internal/storemove"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/storemove"
 )
 
 // A capability is an optional feature with its own tables. If they are missing, only that feature is disabled.

@@ -17,7 +17,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 

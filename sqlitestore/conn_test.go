@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit/storecheck"
 )
 
 func TestWALShrinksAfterLongRead(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 // Entries implements [driver.Store]. It returns an operation's log, oldest entry first.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 var _ driver.Matcher = (*Store)(nil)

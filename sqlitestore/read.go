@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storekit/storehint"
 )
 
 // read runs f in a read-only snapshot on a pooled connection. Pawl never calls a provider based only on such a

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/namedsql"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 // Requests implements [driver.Approver]. It returns a page of approval requests, newest first.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 // Scan implements [driver.Scanner]. It returns summaries of operations or grants, newest first.

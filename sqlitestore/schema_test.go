@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 )
 
 func TestIDIsTheOnlyUniqueConstraint(t *testing.T) { // [A2]

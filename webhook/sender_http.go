@@ -21,7 +21,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // newHTTPClient validates the receiver's URL, and returns a client for it. To prevent server-side request forgery, the

@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit/storecheck"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"

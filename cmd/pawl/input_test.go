@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/testkit/inputtest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 )
 
 func TestDurationFlagsAcceptTheSameForms(t *testing.T) {

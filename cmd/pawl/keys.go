@@ -6,7 +6,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 	"github.com/pawl-go/pawl/jwtgrant"
 )
 

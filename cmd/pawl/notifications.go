@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 )
 
 type noticesCommand struct {

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
-	"github.com/pawl-go/pawl/internal/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 )
 
 // outputFlags select between text for users and JSON for scripts.

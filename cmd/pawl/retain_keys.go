@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/providerfile"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 )
 
 type retainKeysCommand struct {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 // selection returns the flags that a suggested command needs to use the same store or server, each after a space. It

@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/partialerr"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/internal/worker"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/storehint"
+	"github.com/pawl-go/pawl/internal/storekit/storehint"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 

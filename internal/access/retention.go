@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 )
 
 // DescribeRetentions adds the store's retention period and each per-kind retention period to the diagnostics in f. It

@@ -14,7 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/intentjson"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 )
 
 // FromCaller returns a From that names c. For the zero Caller, it returns an empty From, which selects the caller that

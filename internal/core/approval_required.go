@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 // If a kind has an approval rule, the store accepts only grants that result from an approval request. This file builds

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/text/audience"
 	"github.com/pawl-go/pawl/timings"
 )
 

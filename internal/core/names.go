@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // checkName guards against lookalike idempotency keys and grant IDs, such as "ticket-42" with a trailing space, which

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/audience"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 // Under identifies the single-use value that a request consumes: a stored grant, a signed grant (a token), or an

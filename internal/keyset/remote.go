@@ -13,7 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // Limits on callers' input. MaxScopes is a count, and the others are in bytes.

@@ -19,7 +19,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 const (

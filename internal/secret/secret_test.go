@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/spelling"
 	"github.com/pawl-go/pawl/internal/testkit/secrettest"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 func write(t *testing.T, path string, content []byte) {

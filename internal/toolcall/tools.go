@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 // A tool is the part of a tools/list entry that the holder uses.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/pawl-go/pawl/internal/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit/storecheck"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 

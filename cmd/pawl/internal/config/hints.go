@@ -10,7 +10,7 @@ import (
 
 	yaml "go.yaml.in/yaml/v4"
 
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 var (

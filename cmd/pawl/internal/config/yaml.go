@@ -13,7 +13,7 @@ import (
 	yaml "go.yaml.in/yaml/v4"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/timetext"
+	"github.com/pawl-go/pawl/internal/text/timetext"
 	"github.com/pawl-go/pawl/service"
 )
 

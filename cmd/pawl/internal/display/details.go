@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 // A detailText is a string or a list of strings in an action's details.

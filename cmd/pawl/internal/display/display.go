@@ -13,7 +13,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // A Token is a secret that the user copies, so it is printed exactly as it is.

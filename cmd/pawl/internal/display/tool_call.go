@@ -12,9 +12,9 @@ import (
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
-	"github.com/pawl-go/pawl/internal/readable"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/readable"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 

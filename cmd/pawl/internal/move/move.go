@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
-	"github.com/pawl-go/pawl/internal/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit/partialerr"
 )
 
 // Run moves the SQLite store at path to the PostgreSQL schema at to, and seals the file. It calls report with a line of

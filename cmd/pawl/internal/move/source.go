@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storemove"
+	"github.com/pawl-go/pawl/internal/storekit/storemove"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
 )

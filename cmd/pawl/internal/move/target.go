@@ -15,7 +15,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storemove"
+	"github.com/pawl-go/pawl/internal/storekit/storemove"
 	"github.com/pawl-go/pawl/pgstore"
 )
 

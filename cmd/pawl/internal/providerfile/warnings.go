@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
-	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 // riskWarnings reports settings that are valid, but that cause harm once a key or token expires. The server logs them

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/spelling"
+	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // listen opens a TCP listener. setting is the key or flag that supplied the address, for error messages.

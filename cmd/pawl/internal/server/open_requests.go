@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/desk"
-	"github.com/pawl-go/pawl/internal/readable"
+	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
 const (

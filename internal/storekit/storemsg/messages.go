@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/audience"
+	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
 // NoStoreMessage returns the message for a location, such as a path or a schema, that should contain a store but
