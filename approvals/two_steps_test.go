@@ -34,7 +34,8 @@ func newTwoStepFixture(t *testing.T, rules ...approvals.Rule) *fixture {
 func (w *fixture) wantTurn(by pawl.Caller, parts ...string) approvals.Review {
 	w.Helper()
 	r := must.Value(w.desk.Get(w.Context(), by, "t"))
-	got := fmt.Sprintf("%s; %d of %d; needs %s; can %v; %s", r.Status, len(r.Approved), r.People, r.WaitsFor, r.Can, r.Note)
+	got := fmt.Sprintf("%s; %d of %d; needs %s; can %v; %s",
+		r.Status, len(r.Approved), r.People, r.WaitsFor, r.Can, r.Note)
 	for _, part := range parts {
 		if !strings.Contains(got, part) {
 			w.Errorf("%s reads %q, want %q in it", by.Principal, got, part)

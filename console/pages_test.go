@@ -62,7 +62,8 @@ func TestHeldActionDoesNotLookHealthy(t *testing.T) {
 	s := newSite(t)
 	request := api.Request{Under: api.Under{"key": "held"}, Intent: new(refund("1.00"))}
 	task := must.Value(s.as("alice").AdmitTask(t.Context(), api.TaskRequest{Request: request}))
-	report := api.TaskReport{Token: task.Task.Token, Outcome: api.Outcome{Status: api.NotSent, Reason: rules.HeldReason}}
+	held := api.Outcome{Status: api.NotSent, Reason: rules.HeldReason}
+	report := api.TaskReport{Token: task.Task.Token, Outcome: held}
 	must.Value(s.as("alice").ReportTask(t.Context(), task.Operation.ID, report))
 	s.signIn("bob").get("operations/"+task.Operation.ID).wantText(200, "holding this action", "!No action is needed")
 }

@@ -85,8 +85,8 @@ func raise(s os.Signal) {
 const cleanupTimeout = 2 * time.Second
 
 // allowCleanup lets the caller clean up after the signals that would otherwise end the process at once: SIGHUP, which
-// cancels the returned context, and a second SIGINT or SIGTERM. The caller must then call done, which lets a SIGHUP take
-// effect.
+// cancels the returned context, and a second SIGINT or SIGTERM. The caller must then call done, which lets a SIGHUP
+// take effect.
 func allowCleanup(ctx context.Context) (_ context.Context, done func()) {
 	h, ok := ctx.Value(signalHandlerKey{}).(*signalHandler)
 	if !ok {

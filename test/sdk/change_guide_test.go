@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -174,6 +175,7 @@ func (s tools) buildGuideChanges(t *testing.T, dir string, changes []guideChange
 		"package main\nimport \"os\"\n%sfunc main() { map[string]func([]string){%s}[os.Args[1]](os.Args[2:]) }",
 		imports, mains))
 	overlayFile := write("overlay.json", string(must.Value(json.Marshal(map[string]any{"Replace": overlay}))))
+	needtest.DependOnSource(t)
 	build := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlayFile, "-o", dir+"/guide", "./guide")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("the Go code doesn't compile: %v\n%s", err, out)
