@@ -13,6 +13,38 @@ func newPeopleAtDomain() *People {
 	return must.Value(must.Value(NewPeople(nil, nil)).WithDomain("example.com"))
 }
 
+func TestInnerAddressNeedsTheDomain(t *testing.T) { // [Q3]
+	for name, want := range map[string]struct{ address, tag string }{
+		"alice":                         {},
+		"@example.com":                  {},
+		"sso|alice@example.org":         {},
+		"sso|alice@mail.example.com":    {},
+		"google-apps|alice@example.com": {address: "alice@example.com"},
+		"sso|alice@EXAMPLE.com":         {address: "alice@EXAMPLE.com"},
+		"+alice@example.com":            {address: "+alice@example.com", tag: "alice@example.com"},
+		"sso|shop+eu+alice@example.com": {address: "shop+eu+alice@example.com", tag: "alice@example.com"},
+	} {
+		if address, tag := newPeopleAtDomain().findInnerAddress(name); address != want.address || tag != want.tag {
+			t.Errorf("%s: got the address %q and the tag %q, want %+v", name, address, tag, want)
+		}
+	}
+}
+
+func TestExtraNamesLinkInBothDirections(t *testing.T) { // [Q3]
+	people, alice := newPeopleAtDomain(), userNames{name: "alice@example.com", username: "alice+shop@example.com"}
+	for other, want := range map[userNames]bool{
+		{name: "a", email: "alice@example.com"}:    true,
+		{name: "a", username: "alice@example.com"}: true,
+		{name: "sso|alice@example.com"}:            true,
+		{name: "sso+alice@example.com"}:            true,
+		{name: "bob+shop@example.com"}:             false,
+	} {
+		if people.isLinkedUser(alice, other) != want || people.isLinkedUser(other, alice) != want {
+			t.Errorf("%+v: want a link: %t", other, want)
+		}
+	}
+}
+
 func TestDomainRejectsOnlyNewRequestsOfUnknownUsers(t *testing.T) { // [Q17]
 	d := newDesk(t, Rule{})
 	ask := func(id string) error {
