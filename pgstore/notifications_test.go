@@ -67,3 +67,28 @@ func TestNotices_LateAdmission(t *testing.T) {
 	p.advance(t, 5*time.Minute)
 	take("five minutes after an outcome that took four days", pending)
 }
+
+// A search reads every escalated operation, so an outage would make one for each batch quadratic.
+func TestNotices_PostponedBatchesShareOneSearch(t *testing.T) {
+	p, tracer := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t)).withClock(t), &sqlTracer{}
+	s := p.open(t, Options{Tracer: tracer})
+	countSearches := func() int {
+		tracer.sql = nil
+		taken, err := s.TakeNotices(t.Context(), []string{driver.EventSettled}, 2, time.Minute)
+		if err != nil || len(taken) > 0 {
+			t.Fatalf("got %d notifications, and the error %v", len(taken), err)
+		}
+		isOther := func(sql string) bool { return sql != s.sql["insert_missing_notifications"] }
+		return len(slices.DeleteFunc(tracer.sql, isOther))
+	}
+	countSearches() // creates the cursor
+	for range 20 {
+		mustAdmit(t, s, keyedOp(s))
+	}
+	p.advance(t, time.Hour)
+	countSearches() // creates the notifications
+	p.advance(t, time.Hour)
+	if searches := countSearches(); searches != 1 {
+		t.Errorf("postponing ten batches took %d searches, want 1", searches)
+	}
+}

@@ -3,6 +3,7 @@ package sqlitestore
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -25,9 +26,13 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 }
 
 func (t *txn) match(p driver.Pattern) (found []driver.Match, end time.Time, err error) {
+	positions := make(map[string]int, len(p.Details))
+	for i, details := range slices.Backward(p.Details) {
+		positions[details] = i
+	}
+	lists := []any{jsonList(p.Tenants), jsonList(p.Kinds), jsonList(p.Details)}
 	match := func(name namedsql.Name, more ...any) error {
-		args := append([]any{jsonList(p.Tenants), jsonList(p.Kinds), jsonList(p.Details)}, more...)
-		return t.forEach(name, func(r *row) { found = append(found, r.match()) }, args...)
+		return t.forEach(name, func(r *row) { found = append(found, r.match(positions)) }, append(lists, more...)...)
 	}
 	switch {
 	case p.Of == driver.AllRequests && !t.hasRequests():
@@ -101,13 +106,14 @@ func (t *txn) indexedUntil(p driver.Pattern) (int64, error) {
 	return progress.indexedUntilFor(p.Kinds), err
 }
 
-func (r *row) match() driver.Match {
+// match reads a search's row. positions has the first index of each of the pattern's details.
+func (r *row) match(positions map[string]int) driver.Match {
 	return driver.Match{
 		Position:  driver.Position{At: r.time(), ID: driver.OperationID(r.blob())},
 		Issuer:    r.text(),
 		Tenant:    r.text(),
 		Kind:      r.text(),
-		Details:   int(r.int()),
+		Details:   positions[r.text()],
 		Status:    driver.Status(r.int()),
 		SettledAt: r.time(),
 		SettledBy: r.text(),

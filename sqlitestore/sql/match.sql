@@ -3,9 +3,8 @@
 
 -- name: match_requests
 -- The requests with one of the tenants ?1, the kinds ?2, and the details ?3, from the time ?4 until before ?5.
--- The subquery returns the position of the request's details in the JSON array ?3, which json_each calls "key".
-SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind,
-       (SELECT min(key) FROM json_each(?3) WHERE value = r.record ->> '$.Intent.Details'),
+-- It returns the details themselves, because a subquery for their position would parse ?3 again for each row.
+SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind, r.record ->> '$.Intent.Details',
        coalesce(o.status, 0), o.settled_at, coalesce(o.settled_by, '')
 FROM pawl_requests AS r INDEXED BY pawl_requests_listed
 LEFT JOIN pawl_operations AS o ON o.id = r.id
@@ -16,8 +15,7 @@ WHERE r.asked_at >= ?4 AND r.asked_at < ?5
 
 -- name: match_indexed_requests
 -- Like "match_requests", for the requests that the index has under one of the hashes ?6.
-SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind,
-       (SELECT min(key) FROM json_each(?3) WHERE value = r.record ->> '$.Intent.Details'),
+SELECT r.asked_at, r.id, r.record ->> '$.Use.Issuer', r.tenant, r.kind, r.record ->> '$.Intent.Details',
        coalesce(o.status, 0), o.settled_at, coalesce(o.settled_by, '')
 FROM pawl_request_index AS i CROSS JOIN pawl_requests AS r ON r.id = i.id AND r.asked_at = i.asked_at
 LEFT JOIN pawl_operations AS o ON o.id = r.id
@@ -37,8 +35,7 @@ LIMIT 1 OFFSET ?3
 
 -- name: match_operations
 -- Like "match_requests", for operations. The details come first, because they rule out the most rows.
-SELECT created_at, r.id, issuer, tenant, kind, (SELECT min(key) FROM json_each(?3) WHERE value = r.details),
-       status, settled_at, settled_by
+SELECT created_at, r.id, issuer, tenant, kind, details, status, settled_at, settled_by
 FROM pawl_operations AS r INDEXED BY pawl_operations_listed
 WHERE created_at >= ?4 AND created_at < ?5
   AND details IN (SELECT value FROM json_each(?3))
@@ -47,8 +44,7 @@ WHERE created_at >= ?4 AND created_at < ?5
 
 -- name: match_indexed_operations
 -- Like "match_operations", for the operations that the index has under one of the hashes ?6.
-SELECT created_at, r.id, issuer, tenant, kind, (SELECT min(key) FROM json_each(?3) WHERE value = r.details),
-       status, settled_at, settled_by
+SELECT created_at, r.id, issuer, tenant, kind, details, status, settled_at, settled_by
 FROM pawl_operation_index AS i CROSS JOIN pawl_operations AS r ON r.id = i.id
 WHERE i.hash IN (SELECT value FROM json_each(?6)) AND created_at >= ?4 AND created_at < ?5
   AND details IN (SELECT value FROM json_each(?3))
@@ -58,8 +54,7 @@ LIMIT ?7
 
 -- name: match_unsettled
 -- Like "match_operations", for the unsettled operations of any time.
-SELECT created_at, r.id, issuer, tenant, kind, (SELECT min(key) FROM json_each(?3) WHERE value = r.details),
-       status, settled_at, settled_by
+SELECT created_at, r.id, issuer, tenant, kind, details, status, settled_at, settled_by
 FROM pawl_operations AS r INDEXED BY pawl_operations_due
 WHERE settled_at IS NULL AND status < 50
   AND details IN (SELECT value FROM json_each(?3))
