@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -28,6 +29,46 @@ func BenchmarkCPU(b *testing.B) {
 		compareCPU(b, 9, base, f.sqliteFlowCPU(b, f.current, f.pawlPackage))
 	})
 	b.Run("command", func(b *testing.B) { compareCPU(b, 9, commandCPU(b, f.released), commandCPU(b, f.current)) })
+}
+
+// BenchmarkPostgresCPU prints the CPU time of the process and PostgreSQL together, relative to the baseline.
+func BenchmarkPostgresCPU(b *testing.B) {
+	server := startPostgres(b)
+	released, current := buildRates(b, baseline(b))
+	for workload, actions := range map[string]int{"key": 600, "approver": 150} {
+		for _, callers := range []int{1, 64} {
+			b.Run(fmt.Sprint(workload, "/", callers), func(b *testing.B) {
+				measure := func(program string) cpuFunc {
+					return postgresCPU(b, server, program, workload, callers, actions*min(callers, 6))
+				}
+				compareCPU(b, 21, measure(released), measure(current))
+			})
+		}
+	}
+}
+
+// postgresCPU measures testdata/rates and its database sessions.
+func postgresCPU(b *testing.B, server *pgtest.Server, program, workload string, callers, actions int) cpuFunc {
+	const sessions = `SELECT array_agg(pid) FROM pg_stat_activity
+		WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`
+	dsn := server.Database(b)
+	db, p := connect(b, dsn), startRates(b, program, dsn, workload)
+	b.Cleanup(p.stop)
+	p.run(callers, actions) // opens the connections
+	total := func() float64 {
+		var pids []int
+		must.Succeed(b, db.QueryRow(b.Context(), sessions).Scan(&pids))
+		seconds := cpuSeconds(b, p.Process)
+		for _, pid := range pids {
+			seconds += cpuSeconds(b, &os.Process{Pid: pid})
+		}
+		return seconds
+	}
+	return func() float64 {
+		before := total()
+		p.run(callers, actions)
+		return (total() - before) / float64(actions)
+	}
 }
 
 // A cpuFunc runs one slice, and returns the CPU seconds for each task in it.

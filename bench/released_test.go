@@ -55,6 +55,23 @@ func BenchmarkReleased(b *testing.B) {
 		postgresRate(b, server, current, current, "duplicate"))
 }
 
+// BenchmarkAllocations prints what one action allocates on PostgreSQL, in this version and in the baseline.
+func BenchmarkAllocations(b *testing.B) {
+	server := startPostgres(b)
+	released, current := buildRates(b, baseline(b))
+	measure := func(program, workload string) sliceCost {
+		p := startRates(b, program, database(b, server), workload)
+		defer p.stop()
+		p.run(1, 200) // prepares the statements
+		return p.run(1, 1000)
+	}
+	for _, workload := range []string{"key", "approver"} {
+		base, subject := measure(released, workload), measure(current, workload)
+		progress("%s: %.1f kB in %.1f allocations, against %.1f kB in %.1f with %s", workload,
+			subject.bytes/1000, subject.allocations, base.bytes/1000, base.allocations, baseline(b))
+	}
+}
+
 // BenchmarkConditions measures how a store's size, indexes, and version, and a duplicate request, affect approvals.
 func BenchmarkConditions(b *testing.B) {
 	server := startPostgres(b)
@@ -105,7 +122,7 @@ func steadyRate(b *testing.B, program, url, workload string, actions int) rateFu
 	p := startRates(b, program, url, workload)
 	b.Cleanup(p.stop)
 	p.run(64, actions) // opens the connections
-	return func(callers int) float64 { return p.run(callers, actions*min(callers, 8)) }
+	return func(callers int) float64 { return p.run(callers, actions*min(callers, 8)).rate }
 }
 
 // sqliteApprovalRate runs each slice on a new copy of a store, so that all slices start with the same history.
@@ -114,7 +131,7 @@ func sqliteApprovalRate(b *testing.B, program, url string) rateFunc {
 		copied := copyStore(b, url, newSQLiteURL(b))
 		p := startRates(b, program, copied, "approver")
 		p.run(4, 8) // prepares the statements
-		rate := p.run(callers, 128)
+		rate := p.run(callers, 128).rate
 		p.stop()
 		must.Succeed(b, os.Remove(strings.TrimPrefix(copied, "sqlite:")))
 		return rate
@@ -162,9 +179,13 @@ func copyStore(b *testing.B, from, to string) string {
 
 // A ratesProcess is a running testdata/rates.
 type ratesProcess struct {
-	run  func(callers, actions int) (rate float64)
+	*os.Process
+	run  func(callers, actions int) sliceCost
 	stop func()
 }
+
+// A sliceCost has the actions per second of one slice, and what each action allocated.
+type sliceCost struct{ rate, allocations, bytes float64 }
 
 func startRates(b *testing.B, program, url, workload string) ratesProcess {
 	c := exec.CommandContext(context.WithoutCancel(b.Context()), program, url, workload)
@@ -175,12 +196,13 @@ func startRates(b *testing.B, program, url, workload string) ratesProcess {
 	must.Succeed(b, err)
 	must.Succeed(b, c.Start())
 	return ratesProcess{
-		run: func(callers, actions int) (rate float64) {
+		Process: c.Process,
+		run: func(callers, actions int) (cost sliceCost) {
 			_, err := fmt.Fprintln(input, callers, actions)
 			must.Succeed(b, err)
-			_, err = fmt.Fscan(output, &rate)
+			_, err = fmt.Fscan(output, &cost.rate, &cost.allocations, &cost.bytes)
 			must.Succeed(b, err)
-			return rate
+			return cost
 		},
 		stop: func() { must.Succeed(b, errors.Join(input.Close(), c.Wait())) },
 	}

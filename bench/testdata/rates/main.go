@@ -3,7 +3,7 @@
 //	rates DSN|sqlite:PATH key|key-and-rule|auto|approver|duplicate
 //
 // The second argument selects the workload. Each input line has a number of concurrent callers, and a number of
-// actions. The command runs them, and prints the actions per second.
+// actions. The command runs them, and prints the actions per second, and each action's allocations and bytes.
 package main
 
 import (
@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,6 +66,8 @@ func main() {
 		if _, err := fmt.Scan(&callers, &actions); err != nil {
 			break
 		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
 		begun := time.Now()
 		var started atomic.Int64
 		var all sync.WaitGroup
@@ -76,7 +79,10 @@ func main() {
 			})
 		}
 		all.Wait()
-		fmt.Println(float64(actions) / time.Since(begun).Seconds())
+		count := float64(actions)
+		rate := count / time.Since(begun).Seconds()
+		runtime.ReadMemStats(&after)
+		fmt.Println(rate, float64(after.Mallocs-before.Mallocs)/count, float64(after.TotalAlloc-before.TotalAlloc)/count)
 	}
 	_, err = store.Purge(ctx, 1) // as a gate does each minute
 	check(errors.Join(err, gate.Close(), store.Close()))
