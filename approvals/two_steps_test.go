@@ -121,6 +121,18 @@ func TestTwoSteps_StricterRuleNeedsNewApprovals(t *testing.T) { // [Q7]
 	}
 }
 
+func TestTwoSteps_RenewalKeepsASecondStep(t *testing.T) { // [Q22]
+	w := newTwoStepFixture(t, approvals.Rule{Kind: "credit.create", Role: "lead", ThenRole: "mistyped"})
+	for _, rule := range []approvals.Rule{leadThenFinance(), {Kind: "credit.create", Role: "legal"}} {
+		w.desk = w.newDesk(rule)
+		w.advanceClock(25 * time.Hour)
+		_, err := w.ask("t", usd("900.00"))
+		w.wantErr("the renewal", err, pawl.ErrPending)
+	}
+	must.Succeed(t, w.approve(withRoles("lee", "legal"), "t"))
+	w.wantTurn(alice, "needs 1 person with the role lead, then 1 person with the role finance")
+}
+
 func TestTwoSteps_InvalidRulesAreRejected(t *testing.T) {
 	w := newMemFixture(t)
 	for _, c := range []struct {
@@ -183,13 +195,13 @@ func playTwoSteps(t *testing.T, random *rand.Rand) (approvers []pawl.Caller) {
 		{{Kind: kind, Role: "lead"}},
 		{{Kind: kind, Free: true}},
 		{{Kind: kind, Role: "lead", People: 2, ThenRole: "finance"}},
-		// The rest aren't comparable with the recorded rule, so a renewal would replace it.
 		{{Kind: kind, Role: "lead", People: 2}},
 		{{Kind: kind, Role: "finance"}},
+		// In a renewal, the rest would replace the recorded rule, as they do a mistyped role.
 		{{Kind: kind, Role: "lead", ThenRole: "director"}},
 		{{Kind: kind, UpTo: "5.00 USD", Role: "lead"}, {Kind: kind, Role: "director", ThenRole: "finance"}},
 	}
-	const comparableCount = 4
+	const renewableCount = 6
 	users := []pawl.Caller{
 		bob, carol, withRoles("bob-alias", "finance"), withRoles("fay", "finance"), withRoles("gus", "finance"),
 		withRoles("both", "lead", "finance"), withRoles("dora", "director"), withRoles("alice", "lead", "finance"),
@@ -211,7 +223,7 @@ func playTwoSteps(t *testing.T, random *rand.Rand) (approvers []pawl.Caller) {
 		case n < 1:
 			_ = w.answer(w.desk.Deny, user, seen[user.Principal], "")
 		case n < 4:
-			changeRules(comparableCount)
+			changeRules(renewableCount)
 			w.advanceClock(25 * time.Hour)
 			_, _ = w.ask("t", usd("900.00"))
 			approvers = nil

@@ -219,7 +219,7 @@ func (a approverFlags) sendDecision(
 	if remark := display.AbandonedRemark(r); remark != "" && r.Status == rules.RequestApproved {
 		report = append(report, []any{remark})
 	}
-	if r.WaitsFor != "" && rules.HasTwoSteps(r.Rule) {
+	if r.WaitsFor != "" && (rules.HasTwoSteps(r.Rule) || r.Rule != shown.Rule) {
 		report = append(report, []any{"It still needs " + r.WaitsFor + "."})
 	}
 	if r.After != "" && decision == rules.EntryApproval && r.Status != rules.RequestWaiting {

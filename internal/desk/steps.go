@@ -86,8 +86,7 @@ func (d *Desk) checkTurn(user User, req *driver.Request, step, open rule) error 
 		return errRefused("role", "an approver with the role %q decides first, and then one with the role %q",
 			step.Role, step.ThenRole)
 	}
-	return errRefused("role", "the role %q has approved, so an approver with the role %q decides now",
-		step.Role, step.ThenRole)
+	return errRefused("role", "the first step is complete, so an approver with the role %q decides now", step.ThenRole)
 }
 
 // ForfeitedRole returns the second role of a request's rule if the user has it, but would approve in the first step,

@@ -35,7 +35,8 @@ func WarnGrantCutoff(ctx context.Context, log *slog.Logger, e driver.Epoch) {
 }
 
 // QuotasEnabledMessage is the message that a store logs when RequireCounting has locked out older versions.
-const QuotasEnabledMessage = "pawl: a rule has per_day, only_asker, or then_role, so the store needs Pawl 0.3 or later"
+const QuotasEnabledMessage = "pawl: per_day, only_asker, and then_role are enabled, so the store needs Pawl 0.3 " +
+	"or later; a rule with then_role needs 1.4 on every instance"
 
 // MayBeInUse reports whether a store's list of operations has any, or couldn't be read. A store without operations is
 // new, so the versions of Pawl that it requires aren't worth a log message.

@@ -19,7 +19,7 @@ type Rule struct {
 	Free         bool          `yaml:"free,omitempty" help:"Auto-approval: Pawl approves and records the request immediately."`
 	People       uint          `yaml:"people,omitempty" help:"The number of distinct approvers required, at most 10. The default is 1."`
 	Role         string        `yaml:"role,omitempty" help:"The role that each approver needs, from a scope, people, or roles. By default, any user in the tenant with the approve permission can decide."`
-	ThenRole     string        `yaml:"then_role,omitempty" help:"The role of one more approver, who decides after those with role, and must be another person."`
+	ThenRole     string        `yaml:"then_role,omitempty" help:"A second role. After the first step, which people and role describe, one other approver with this role must approve."`
 	SelfApproval bool          `yaml:"self_approval,omitempty" help:"Allow the requester to be an approver. Pawl records the self-approval. The default is false."`
 	AnswerWithin time.Duration `yaml:"answer_within,omitempty" help:"How long approvers have to respond. The default is 24h."`
 	StartWithin  time.Duration `yaml:"start_within,omitempty" help:"How long an approved action has to start. The default is 15m."`

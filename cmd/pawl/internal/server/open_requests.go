@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/text/readable"
 )
 
@@ -70,9 +71,14 @@ func (s surveyor) findObstacle(known driver.Known, pathsByRule map[string][]appr
 		if s.directOnly { // the configuration doesn't say who has access to the store
 			return ""
 		}
-		if !slices.ContainsFunc(s.cachedPaths(r, pathsByRule), approves) {
-			return fmt.Sprintf("too few approvers are eligible under its rule %q", r.Text)
+		if slices.ContainsFunc(s.cachedPaths(r, pathsByRule), approves) {
+			continue
 		}
+		obstacle := fmt.Sprintf("too few approvers are eligible under its rule %q", r.Text)
+		if r.Text != rules.WholeRule(r.Text) {
+			obstacle += " (if a user with both roles approved in the first step, pawl void undoes that)"
+		}
+		return obstacle
 	}
 	return ""
 }
