@@ -53,6 +53,7 @@ class HTTPTest(ServerTestCase):
         cut = [response[:end] for response in complete for end in range(response.index(b"}") + 1)]
         invalid = [b"SSH-2.0\r\n", chunked + b"-1\r\n", chunked + b"1\r\n{}\r\n0\r\n\r\n", ok + b"a: b\r\n" * 300]
         invalid += [ok + b"Content-Length: 9999999999\r\n\r\n{}", b"HTTP/1.1 409 Conflict\r\nContent-"]
+        invalid += [b"HTTP/1.1 103 Early Hints\r\n\r\n" * 100 + ok + b"\r\n{}"]
         with socket.create_server(("127.0.0.1", 0)) as listener:
 
             def read(response: bytes) -> tuple[bytes, bool]:
@@ -70,3 +71,12 @@ class HTTPTest(ServerTestCase):
             for response in cut + invalid:
                 self.assertRaises(OSError, read, response)
             self.assertRaisesRegex(OSError, "invalid chunk", read, chunked + b"-1\r\n")  # before it reads the rest
+
+    def test_header_has_its_first_value_without_padding(self) -> None:
+        with (
+            socket.create_server(("127.0.0.1", 0)) as listener,
+            closing(Connection(*listener.getsockname(), None, TIMEOUT)) as client,
+            listener.accept()[0] as peer,
+        ):
+            peer.sendall(b"HTTP/1.1 429 Slow\r\nRetry-After: 2 \r\nRetry-After: 9\r\nContent-Length: 0\r\n\r\n")
+            self.assertEqual(client.exchange("/", None, {}, TIMEOUT).headers["retry-after"], "2")
