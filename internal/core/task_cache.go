@@ -4,21 +4,27 @@ import (
 	"context"
 	"encoding/binary"
 	"sync/atomic"
-	"time"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // A taskCache holds the rows that this gate recently inserted for tasks (operations that external workers perform), so
 // that a worker's success can be saved without reading the row first. It is lock-free and direct-mapped. Evicted or
 // stale entries are harmless, because the store's update is conditional on the current row.
-type taskCache [4096]atomic.Pointer[driver.Operation]
+type taskCache [4096]atomic.Pointer[cachedTask]
+
+// A cachedTask also has its age, because the conditional update doesn't return the store's time.
+type cachedTask struct {
+	driver.Operation
+	age wait.Stopwatch
+}
 
 // maxCachedTaskBytes limits the total length of a cached task's strings, which keeps the cache within about 10 MB.
 const maxCachedTaskBytes = 2048
 
-func (s *taskCache) locateEntry(id driver.OperationID) *atomic.Pointer[driver.Operation] {
+func (s *taskCache) locateEntry(id driver.OperationID) *atomic.Pointer[cachedTask] {
 	return &s[binary.BigEndian.Uint16(id[:2])%uint16(len(s))]
 }
 
@@ -34,15 +40,15 @@ func (s *taskCache) add(op driver.Operation) {
 		size += len(scope)
 	}
 	if size <= maxCachedTaskBytes {
-		s.locateEntry(op.ID).Store(&op)
+		s.locateEntry(op.ID).Store(&cachedTask{Operation: op, age: wait.Start()})
 	}
 }
 
 // take removes and returns the cached operation that matches ownership, or returns nil.
-func (s *taskCache) take(ownership rules.Owner) *driver.Operation {
+func (s *taskCache) take(ownership rules.Owner) *cachedTask {
 	entry := s.locateEntry(ownership.ID)
 	op := entry.Load()
-	if op == nil || !ownership.Owns(*op) || !entry.CompareAndSwap(op, nil) {
+	if op == nil || !ownership.Owns(op.Operation) || !entry.CompareAndSwap(op, nil) {
 		return nil
 	}
 	return op
@@ -61,10 +67,10 @@ func (g *Gate) reportCachedTask(
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.writeTimeout())
 	defer cancel()
-	first := owner{gate: g, ownership: ownership, op: *op}
+	first := owner{gate: g, ownership: ownership, op: op.Operation}
 	saved, err := first.saveOutcomeFast(ctx, outcome, 0)
 	if saved.ID == op.ID {
-		g.recordTaskCall(ctx, op, outcome, time.Now()) // this write doesn't return the store's time
+		g.recordTaskCall(ctx, &op.Operation, outcome, op.OwnedSince.Add(op.age.Elapsed()))
 	}
 	return saved, err
 }
