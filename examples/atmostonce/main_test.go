@@ -54,7 +54,8 @@ func followTranscript(t *testing.T, index int) (dir string) {
 	transcripts := regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(pagetest.Read(t, page), -1)
 	for _, step := range strings.Split(transcripts[index][1], "$ ")[1:] {
 		command, want, _ := strings.Cut(step, "\n")
-		if got := goRun(t, dir, command); got != want {
+		pattern := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + "$")
+		if got := goRun(t, dir, command); !pattern.MatchString(got) {
 			t.Errorf("%s prints\n%sbut the page shows\n%s", command, got, want)
 		}
 	}
