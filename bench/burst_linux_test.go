@@ -11,18 +11,19 @@ import (
 
 // BenchmarkBurst measures how well a TypeScript worker keeps up with 64 callers that request and approve actions.
 func BenchmarkBurst(b *testing.B) {
-	f := newFlowSetup(b, baseline(b))
+	f := newFlowSetup(b)
 	start := func(b *testing.B, v flowVariant) flowClient {
 		v.startAtOnce = true
 		return f.startPawl(b, f.postgres.Database(b), v)
 	}
 	b.Run("instant provider", func(b *testing.B) {
-		basePackage := compile(b, releasedtest.Source(b, baseline(b)))
+		baseSource := releasedtest.Source(b, baseline(b))
+		base := flowVariant{program: releasedtest.Build(b, baseSource), pawlPackage: compile(b, baseSource)}
 		bursts := []*burst{
 			{name: "DBOS", client: f.startDBOS(b)},
 			{name: "Pawl", client: start(b, flowVariant{program: f.current})},
 			{name: "Pawl, `concurrency` 64", client: start(b, flowVariant{program: f.current, concurrency: 64})},
-			{name: baseline(b).String(), client: start(b, flowVariant{program: f.released, pawlPackage: basePackage})},
+			{name: baseline(b).String(), client: start(b, base)},
 		}
 		runBursts(b, bursts, 9, 2000)
 		publish(b, "burst", burstTable(b, bursts[:3]))

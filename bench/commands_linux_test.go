@@ -20,20 +20,16 @@ import (
 // BenchmarkCommands starts a burst of commands on one busy core, while an application uses the same SQLite store.
 func BenchmarkCommands(b *testing.B) {
 	const commands, rounds = 40, 3
-	last := releasedtest.Newest()
-	rows := []string{"| Commands | Failed commands | Failed actions of the application |", "|---|---|---|"}
-	for _, version := range []struct{ name, binary string }{
-		{name: "the last release", binary: releasedtest.Build(b, releasedtest.Source(b, last))},
-		{name: "this version", binary: releasedtest.BuildCurrent(b)},
-	} {
-		var total burstCounts
-		for range rounds {
-			runBurst(b, version.binary, commands, &total)
-		}
-		rows = append(rows, fmt.Sprintf("| %s | %d of %d | %d of %d |",
-			version.name, total.failedCommands, commands*rounds, total.failedActions, total.actions))
+	binary := releasedtest.BuildCurrent(b)
+	var total burstCounts
+	for range rounds {
+		runBurst(b, binary, commands, &total)
 	}
-	writeSection(b, "commands", rows...)
+	writeSection(b, "commands",
+		"| Failed commands | Failed actions of the application |",
+		"|---|---|",
+		fmt.Sprintf("| %d of %d | %d of %d |",
+			total.failedCommands, commands*rounds, total.failedActions, total.actions))
 }
 
 type burstCounts struct{ failedCommands, actions, failedActions int }

@@ -12,12 +12,22 @@ import (
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
+	"github.com/pawl-go/pawl/internal/version"
 )
 
 const page = "../docs/internals/measurements.md"
 
-// writeSection replaces the part of the page between <!-- name --> and <!-- end -->.
+// versionCaption precedes each result, because the benchmarks aren't all repeated for each release.
+const versionCaption = "Pawl " + version.Number + ":"
+
+// writeSection replaces one result of the page, and states the version that it measured.
 func writeSection(tb testing.TB, name string, lines ...string) {
+	tb.Helper()
+	replacePart(tb, name, append([]string{versionCaption, ""}, lines...)...)
+}
+
+// replacePart replaces the part of the page between <!-- name --> and <!-- end -->.
+func replacePart(tb testing.TB, name string, lines ...string) {
 	tb.Helper()
 	text, err := os.ReadFile(page)
 	must.Succeed(tb, err)
@@ -33,7 +43,7 @@ func writeSection(tb testing.TB, name string, lines ...string) {
 func writeReport(tb testing.TB, server *pgtest.Server, all []*group) {
 	writeTables(tb, all)
 	writeSection(tb, "costs", costs(tb, server)...)
-	writeSection(tb, "machine", machine(tb, server))
+	replacePart(tb, "machine", machine(tb, server))
 }
 
 func writeTables(tb testing.TB, all []*group) {
@@ -41,11 +51,11 @@ func writeTables(tb testing.TB, all []*group) {
 	for _, g := range all {
 		lines = append(lines, g.section()...)
 	}
-	writeSection(tb, "comparison", lines...)
+	replacePart(tb, "comparison", lines...)
 }
 
 func (g *group) section() []string {
-	lines := slices.Concat([]string{"", "### " + g.title, ""}, g.table())
+	lines := slices.Concat([]string{"", "### " + g.title, "", versionCaption, ""}, g.table())
 	if g.note != nil {
 		lines = append(lines, "", g.note())
 	}

@@ -25,7 +25,7 @@ const approverToken = "approver-0123456789abcdef0123456789abcdef"
 
 // BenchmarkWorker measures the approval flow of a TypeScript service that has a worker, beside the same flow in DBOS.
 func BenchmarkWorker(b *testing.B) {
-	f := newFlowSetup(b, releasedtest.Sixth)
+	f := newFlowSetup(b)
 	b.Run("delay", f.measureDelays)
 	b.Run("rounds", f.measureRounds)
 	b.Run("idle", f.measureIdleWorkers)
@@ -34,17 +34,16 @@ func BenchmarkWorker(b *testing.B) {
 type flowSetup struct {
 	postgres                 *pgtest.Server
 	pawlPackage, dbosPackage string
-	current, released        string // the programs
+	current                  string // this version's program
 }
 
-func newFlowSetup(b *testing.B, release releasedtest.Release) flowSetup {
+func newFlowSetup(b *testing.B) flowSetup {
 	b.Setenv("PATH", filepath.Join(sdkTools(b), "node/bin")+":"+os.Getenv("PATH"))
 	f := flowSetup{
 		postgres:    startPostgres(b),
 		pawlPackage: compile(b, ".."),
 		dbosPackage: b.TempDir(),
 		current:     releasedtest.BuildCurrent(b),
-		released:    releasedtest.Build(b, releasedtest.Source(b, release)),
 	}
 	must.Succeed(b, os.CopyFS(f.dbosPackage, os.DirFS("dbos")))
 	mustRun(b, exec.Command("npm", "ci", "--prefix", f.dbosPackage, "--ignore-scripts", "--no-audit", "--no-fund"))
@@ -84,7 +83,6 @@ func (f flowSetup) measureDelays(b *testing.B) {
 		"| median delay | by default | `start_at_once`, same instance | `start_at_once`, another instance |",
 		"|---|--:|--:|--:|",
 		"| DBOS, in one process |" + measure("DBOS", f.startDBOS) + " | |",
-		"| Pawl 1.1, PostgreSQL |" + pawl("PostgreSQL", flowVariant{program: f.released}) + " | |",
 	}
 	for _, engine := range []string{"PostgreSQL", "SQLite", "MongoDB"} {
 		lines = append(lines, "| Pawl, "+engine+" |"+
@@ -132,7 +130,6 @@ func (f flowSetup) measureIdleWorkers(b *testing.B) {
 		name    string
 		variant flowVariant
 	}{
-		{name: "Pawl 1.1", variant: flowVariant{program: f.released}},
 		{name: "Pawl", variant: flowVariant{program: f.current}},
 		{name: "Pawl, `start_at_once`", variant: flowVariant{program: f.current, startAtOnce: true}},
 	} {

@@ -27,6 +27,7 @@ const (
 // TestPageOfChart draws docs/performance.svg from the first table of the measurements.
 func TestPageOfChart(t *testing.T) {
 	_, table, _ := strings.Cut(pagetest.Read(t, measurementsPage), "### PostgreSQL\n\n")
+	_, table, _ = strings.Cut(table, "\n\n") // skip the version
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := strings.Split(table, "\n")[2:]
 	bottom := chartTop + groupHeight*len(rows)

@@ -42,6 +42,25 @@ func TestPageOfPerformance(t *testing.T) {
 	pagetest.Check(t, summaryPage, "machine", []string{sentence(machine)})
 }
 
+// Without its version, a reader would take an old result for a current one.
+func TestEachMeasurementStatesItsVersion(t *testing.T) {
+	generated := regexp.MustCompile(`(?s)<!-- ([^\n]+) -->\n(.*?)<!-- end -->`)
+	heading := regexp.MustCompile(`\n### .*\n\n`)
+	caption := regexp.MustCompile(`^Pawl \d+\.\d+\.\d+:\n`)
+	parts := generated.FindAllStringSubmatch(pagetest.Read(t, measurementsPage), -1)
+	if len(parts) == 0 {
+		t.Fatal("the page has no generated parts")
+	}
+	for _, part := range parts {
+		name := part[1]
+		for _, result := range heading.Split(part[2], -1) {
+			if name != "machine" && result != "" && !caption.MatchString(result) {
+				t.Errorf("a result in the part %q doesn't start with its version", name)
+			}
+		}
+	}
+}
+
 // readMeasurements returns the rate and the median time of one row, for 1, 16, 64, and 256 callers.
 func readMeasurements(t *testing.T, table, row string) [][]string {
 	t.Helper()
