@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -396,5 +398,66 @@ func TestAFailureWithNullSettlesNothing(t *testing.T) {
 			OperationID: op.ID, Intent: null, Outcome: pawl.Failed("declined"), Source: "webhook",
 		}))
 		w.wantOutcome(p, keyRequest("order-17"), pawl.StatusUnknown, 0)
+	})
+}
+
+func TestWaitBlocksUntilAnOperatorResolves(t *testing.T) {
+	scenario(t, func(w *fixture) {
+		p := w.start(w.newHandler(func(h *bankHandler) {
+			h.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				return pawl.Outcome{}, errors.New("connection reset")
+			}
+		}))
+		r := keyRequest("lost")
+		op, err := p.Execute(w.Context(), r)
+		w.wantErr("a lost call", err, driver.ErrPending)
+
+		waited := make(chan error, 1)
+		go func() {
+			_, err := p.Wait(w.Context(), r)
+			waited <- err
+		}()
+		time.Sleep(10 * time.Minute)
+		if status := w.row(op.ID).Status; status != driver.NeedsReconciliation || len(waited) > 0 {
+			w.Errorf("the operation is %v, and %d waits have ended", status, len(waited))
+		}
+		w.bank.create(op.ID, r.Intent.(credit))
+		resolution := admin.Resolution{Succeeded: true, By: "olga", Reason: "paid"}
+		_, err = admin.Resolve(w.Context(), w.store, op.ID, resolution)
+		w.must(err)
+		w.must(<-waited)
+	})
+}
+
+// Recovery reads a second batch if it has skipped an operation that its own process is still running.
+func TestHungCallDoesNotRaiseRecoveryConcurrency(t *testing.T) {
+	scenario(t, func(w *fixture) {
+		w.config.Passive = true
+		var calls atomic.Int32
+		release := make(chan struct{})
+		p := w.start(w.newHandler(func(h *bankHandler) {
+			h.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				calls.Add(1)
+				<-release
+				return pawl.Failed("declined"), nil
+			}
+		}))
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer close(release)
+		running.Go(func() { _, _ = p.Execute(w.Context(), keyRequest("hung")) })
+		time.Sleep(time.Minute)
+		unsent := performFunc(func(context.Context) (pawl.Outcome, error) { return pawl.NotSent("offline"), nil })
+		for i := range 3 * core.DefaultSlots {
+			_, err := pawl.ExecuteFunc(w.Context(), p.Gate, keyRequest(fmt.Sprint(i)), unsent.Perform)
+			w.wantErr("an unsent call", err, driver.ErrPending)
+		}
+		time.Sleep(time.Minute)
+
+		running.Go(func() { _ = p.Recover(w.Context()) })
+		time.Sleep(time.Second)
+		if recovering := calls.Load() - 1; recovering != core.DefaultSlots {
+			w.Errorf("recovery makes %d calls at once, want %d", recovering, core.DefaultSlots)
+		}
 	})
 }
