@@ -445,17 +445,20 @@ func TestHungCallDoesNotRaiseRecoveryConcurrency(t *testing.T) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer close(release)
-		running.Go(func() { _, _ = p.Execute(w.Context(), keyRequest("hung")) })
-		time.Sleep(time.Minute)
 		unsent := performFunc(func(context.Context) (pawl.Outcome, error) { return pawl.NotSent("offline"), nil })
-		for i := range 3 * core.DefaultSlots {
-			_, err := pawl.ExecuteFunc(w.Context(), p.Gate, keyRequest(fmt.Sprint(i)), unsent.Perform)
-			w.wantErr("an unsent call", err, driver.ErrPending)
+		recoverUnsent := func(prefix string, count int) {
+			for i := range count {
+				_, err := pawl.ExecuteFunc(w.Context(), p.Gate, keyRequest(fmt.Sprint(prefix, i)), unsent.Perform)
+				w.wantErr("an unsent call", err, driver.ErrPending)
+			}
+			time.Sleep(time.Second) // the backoff
+			running.Go(func() { _ = p.Recover(w.Context()) })
+			synctest.Wait()
 		}
-		time.Sleep(time.Minute)
+		recoverUnsent("hung", 1)
+		time.Sleep(time.Minute) // its lease ends, which frees its slot
 
-		running.Go(func() { _ = p.Recover(w.Context()) })
-		time.Sleep(time.Second)
+		recoverUnsent("later", 3*core.DefaultSlots)
 		if recovering := calls.Load() - 1; recovering != core.DefaultSlots {
 			w.Errorf("recovery makes %d calls at once, want %d", recovering, core.DefaultSlots)
 		}
