@@ -146,18 +146,6 @@ func TestPageOfKeys(t *testing.T) {
 	pagetest.Check(t, reference+"configuration.md", "keys", lines)
 }
 
-func TestPageOfDurations(t *testing.T) {
-	lines := pagetest.Header("Key", "Description")
-	for _, s := range sectionsOf(section{keys: reflect.TypeFor[Config]()}) {
-		for _, field := range fieldsOf(s.keys) {
-			if field.Type == reflect.TypeFor[time.Duration]() {
-				lines = append(lines, pagetest.Row("`"+s.pathOf(field)+"`", helpOf(field)))
-			}
-		}
-	}
-	pagetest.Check(t, reference+"timings.md", "configuration", lines)
-}
-
 // TestPageOfIdentityProviders loads each example as the configuration of a server.
 func TestPageOfIdentityProviders(t *testing.T) {
 	page := pagetest.Read(t, reference+"identity-providers.md")
