@@ -186,7 +186,11 @@ func (b *billing) listen(t *testing.T, address string) {
 
 func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := map[string]string{"id": refundID, "status": "succeeded", "key": r.Header.Get("Idempotency-Key")}
-	body, _ := io.ReadAll(r.Body)
+	body, err := io.ReadAll(r.Body)
+	if err != nil { // the service was killed between the headers and the body, so there is nothing to pay
+		http.Error(w, "the request is incomplete", http.StatusBadRequest)
+		return
+	}
 	_ = json.Unmarshal(body, &call) // a lookup has no body
 	b.mu.Lock()
 	if r.Method == http.MethodPost {
