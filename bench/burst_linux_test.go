@@ -17,13 +17,12 @@ func BenchmarkBurst(b *testing.B) {
 		return f.startPawl(b, f.postgres.Database(b), v)
 	}
 	b.Run("instant provider", func(b *testing.B) {
-		baseSource := releasedtest.Source(b, baseline(b))
-		base := flowVariant{program: releasedtest.Build(b, baseSource), pawlPackage: compile(b, baseSource)}
+		basePackage := compile(b, releasedtest.Source(b, baseline(b)))
 		bursts := []*burst{
 			{name: "DBOS", client: f.startDBOS(b)},
 			{name: "Pawl", client: start(b, flowVariant{program: f.current})},
 			{name: "Pawl, `concurrency` 64", client: start(b, flowVariant{program: f.current, concurrency: 64})},
-			{name: baseline(b).String(), client: start(b, base)},
+			{name: baseline(b).String(), client: start(b, flowVariant{program: f.released, pawlPackage: basePackage})},
 		}
 		runBursts(b, bursts, 9, 2000)
 		publish(b, "burst", burstTable(b, bursts[:3]))

@@ -18,7 +18,7 @@ import (
 
 // BenchmarkCPU prints the CPU time of some common tasks, relative to the baseline.
 func BenchmarkCPU(b *testing.B) {
-	f := newFlowSetup(b, baseline(b))
+	f := newFlowSetup(b)
 	baseRoot := releasedtest.Source(b, baseline(b))
 	b.Run("Python", func(b *testing.B) {
 		server := serveSQLite(b)

@@ -34,7 +34,7 @@ func BenchmarkWorker(b *testing.B) {
 type flowSetup struct {
 	postgres                 *pgtest.Server
 	pawlPackage, dbosPackage string
-	current                  string // this version's program
+	current, released        string // the programs
 }
 
 func newFlowSetup(b *testing.B) flowSetup {
@@ -44,6 +44,7 @@ func newFlowSetup(b *testing.B) flowSetup {
 		pawlPackage: compile(b, ".."),
 		dbosPackage: b.TempDir(),
 		current:     releasedtest.BuildCurrent(b),
+		released:    releasedtest.Build(b, releasedtest.Source(b, baseline(b))),
 	}
 	must.Succeed(b, os.CopyFS(f.dbosPackage, os.DirFS("dbos")))
 	mustRun(b, exec.Command("npm", "ci", "--prefix", f.dbosPackage, "--ignore-scripts", "--no-audit", "--no-fund"))
