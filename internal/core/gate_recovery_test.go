@@ -418,6 +418,7 @@ func TestWaitBlocksUntilAnOperatorResolves(t *testing.T) {
 			waited <- err
 		}()
 		time.Sleep(10 * time.Minute)
+		synctest.Wait() // a lookup that is due now must not find the credit below
 		if status := w.row(op.ID).Status; status != driver.NeedsReconciliation || len(waited) > 0 {
 			w.Errorf("the operation is %v, and %d waits have ended", status, len(waited))
 		}
