@@ -303,6 +303,9 @@ func TestRun_RetryClearsNotStartedState(t *testing.T) {
 	if err := c.Run(); c.ProcessState.ExitCode() != 4 {
 		t.Fatalf("without a place for the result: %v: %s", err, c.Stderr)
 	}
+	if stderr := fmt.Sprint(c.Stderr); !strings.Contains(stderr, "set TMPDIR") || strings.Contains(stderr, "retry") {
+		t.Errorf("the error doesn't give the remedy: %s", stderr)
+	}
 	time.Sleep(time.Second) // the pause before another attempt
 	c = runOnce(t, dir, "echo >> started; until test -f go; do sleep 0.05; done")
 	startRun(t, c)
