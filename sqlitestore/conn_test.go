@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/storekit/storecheck"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestWALShrinksAfterLongRead(t *testing.T) {
@@ -33,4 +35,18 @@ func TestWALShrinksAfterLongRead(t *testing.T) {
 	if after := walSizeAfter(2); err != nil || during <= walSizeLimit || after > walSizeLimit {
 		t.Errorf("the log had %d bytes during the read, and %d after it: %v", during, after, err)
 	}
+}
+
+func TestConnectionsKeepTemporaryDataInMemory(t *testing.T) {
+	const memory = 2
+	s := openStore(t, newPath(t), nil, hooks{})
+	check := func(x *txn) error {
+		return x.forEach("PRAGMA temp_store", func(r *row) {
+			if got := r.int(); got != memory {
+				t.Errorf("temp_store is %d, want %d", got, memory)
+			}
+		})
+	}
+	must.Succeed(t, s.read(t.Context(), check))
+	must.Succeed(t, s.run(t.Context(), driver.ErrUnavailable, check))
 }

@@ -26,6 +26,11 @@ const (
 	errWALMissing outageError = "another process has the file open, but its -wal and -shm files are missing: " +
 		"they were deleted, or that process uses another path; " +
 		"stop that process normally so that it saves their data, and use the same path everywhere"
+	errSecondLibrary outageError = "this process also opened the file with another SQLite library, such as " +
+		"mattn/go-sqlite3, and two libraries overwrite each other's commits; open the file only with " +
+		"modernc.org/sqlite, check it for lost rows as docs/reference/sqlite.md describes, and restart the process"
+	errProcUnreadable outageError = "the check for another SQLite library couldn't read /proc/self"
+
 	errLocked  outageError = "another process held the write lock"
 	errUnsafe  outageError = "unsafe connection"
 	errTxEnded outageError = "nothing was written, because the transaction ended before its function returned; " +
@@ -140,7 +145,8 @@ func classifyOpenError(err error) error {
 				"; check its path, its directory, and this user's permissions",
 		}
 	}
-	if errors.Is(err, errUnsafe) || errors.Is(err, errWALMissing) || errors.Is(err, errNoIdentity) {
+	if errors.Is(err, errUnsafe) || errors.Is(err, errWALMissing) || errors.Is(err, errNoIdentity) ||
+		errors.Is(err, errSecondLibrary) {
 		return driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
 	return classifyError(err, driver.ErrUnavailable)

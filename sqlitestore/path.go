@@ -1,6 +1,7 @@
 package sqlitestore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -195,12 +196,15 @@ func (f connector) statWALFiles() ([]os.FileInfo, error) {
 	return []os.FileInfo{log, index}, err
 }
 
-// checkFilesUnmoved returns errMoved if the database, -wal, or -shm path no longer refers to the file that c has
+// checkFilesUsable returns errMoved if the database, -wal, or -shm path no longer refers to the file that c has
 // open. A commit to a deleted file would be acknowledged and then lost [A3].
-func (f connector) checkFilesUnmoved(c *conn) error {
+//
+// Once another SQLite library was found, it returns errSecondLibrary instead. That library deletes the -wal and -shm
+// files when it disconnects, and can overwrite the pages that a read needs.
+func (f connector) checkFilesUsable(c *conn) error {
 	if !sameFile(f.path, f.opened) ||
 		!sameFile(f.path+"-wal", c.walFiles[0]) || !sameFile(f.path+"-shm", c.walFiles[1]) {
-		return errMoved
+		return cmp.Or(f.guard.rescan(), error(errMoved))
 	}
-	return nil
+	return f.guard.rejection()
 }

@@ -37,7 +37,7 @@ func (s *Store) runInSnapshot(ctx context.Context, f func(*txn) error) error {
 	defer pooled.Close()
 	return pooled.Raw(func(c any) error {
 		rawConn := c.(*conn)
-		if err := s.writer.opener.checkFilesUnmoved(rawConn); err != nil {
+		if err := s.writer.opener.checkFilesUsable(rawConn); err != nil {
 			return err
 		}
 		return s.writer.opener.inSnapshot(ctx, rawConn, func() error { return rawConn.runJobs(ctx, s.writer.hooks, f) })

@@ -270,7 +270,7 @@ func (w *writer) begin() (err error) {
 	shortWait := w.opener
 	shortWait.lockTimeout = 10 * time.Millisecond
 	for {
-		if err := w.opener.checkFilesUnmoved(w.conn); err != nil {
+		if err := w.opener.checkFilesUsable(w.conn); err != nil {
 			// Keep the connection. It copies its WAL into the file when the store closes, whereas a new
 			// connection would start a new WAL.
 			return err

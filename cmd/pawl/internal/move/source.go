@@ -61,7 +61,10 @@ func openSource(ctx context.Context, path string) (*source, error) {
 		RawQuery: url.Values{
 			"mode":    {"rw"},
 			"_txlock": {"immediate"},
-			"_pragma": {"busy_timeout(10000)", "synchronous(FULL)", "fullfsync(ON)", "checkpoint_fullfsync(ON)"},
+			"_pragma": {
+				"busy_timeout(10000)", "synchronous(FULL)", "fullfsync(ON)", "checkpoint_fullfsync(ON)",
+				"temp_store(MEMORY)", // a container can lack a writable directory for temporary files
+			},
 		}.Encode(),
 	}
 	db, err := sql.Open("sqlite", name.String())
