@@ -14,7 +14,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
-	"github.com/pawl-go/pawl/timings"
 )
 
 // checkRandomHistories is a model-based test. It makes the same random sequence of calls on the store and on a
@@ -175,7 +174,7 @@ func (p *storePair) change(t *rapid.T) {
 			case "report":
 				return rules.Report(op, by, out, time.Minute, now)
 			case "permit":
-				return rules.Permit(op, by, timings.Provider{}, now)
+				return rules.Permit(op, by, 0, now)
 			case "observe":
 				return rules.Observe(op, rules.Observation{
 					ID: id, Outcome: out, Source: "webhook",

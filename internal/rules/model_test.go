@@ -9,7 +9,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/timings"
 )
 
 // This file is a model checker for the rules: one operation, three owners, one provider, and every order of events. A
@@ -17,7 +16,7 @@ import (
 // the action twice, and the record must never be wrong about it. Nor may a permit be outstanding that no owner has used
 // or still holds, because that would cause a needless escalation.
 
-type permitFunc = func(driver.Operation, rules.Owner, timings.Provider, time.Time) (driver.Change, error)
+type permitFunc = func(driver.Operation, rules.Owner, time.Duration, time.Time) (driver.Change, error)
 
 // ruleSet has the functions under test. A planted bug replaces one of them.
 type ruleSet struct {
@@ -42,12 +41,12 @@ func correctRules() ruleSet {
 	}
 }
 
-// providers has one provider without idempotency support, and one that deduplicates all but declined calls.
-var providers = []timings.Provider{{}, idempotentProvider}
+// providers has the retry windows of a provider without idempotency support, and of one that deduplicates all but
+// declined calls.
+var providers = []time.Duration{0, unlimitedRetries}
 
-var idempotentProvider = timings.Provider{
-	AtomicKeys: true, SameParameters: true, KeepsKeysFor: time.Hour, ClockDifference: time.Second,
-}
+// unlimitedRetries is a retry window that no test reaches.
+const unlimitedRetries time.Duration = 1 << 60
 
 // record is the part of the row that the rules depend on.
 type record struct {
@@ -105,7 +104,7 @@ func (s state) operation() driver.Operation {
 	o := driver.Operation{
 		Status: s.row.status, Fence: uint64(s.row.fence), OwnedSince: leaseStart(int(s.row.ownerIndex)),
 		Standing: int(s.row.permits), Permitted: uint64(s.row.permitFence),
-		LeaseUntil: now, RecoverAt: now, CallBy: now,
+		CreatedAt: now, LeaseUntil: now, RecoverAt: now, CallBy: now,
 	}
 	if s.row.hasID {
 		o.Reason = rules.WithProviderID("pending", "re_1")
@@ -162,7 +161,7 @@ func (s state) countPermits() (n int) {
 type addEventFunc func(who int, event string, change func(*state))
 
 // events adds everything that can happen next.
-func (s state) events(r ruleSet, p timings.Provider, add addEventFunc) {
+func (s state) events(r ruleSet, p time.Duration, add addEventFunc) {
 	if s.row.lease {
 		add(0, "the lease expires", func(s *state) { s.row.lease = false })
 	}
@@ -186,7 +185,7 @@ func (s state) events(r ruleSet, p timings.Provider, add addEventFunc) {
 		}
 		s.apply(r.resolve(s.operation(), rules.Resolution{Outcome: out}, s.now()))
 	})
-	if !p.Complete() { // with a promise, these events only add states
+	if p == 0 { // with a promise, these events only add states
 		add(0, "the call window ends", func(s *state) { s.windowClosed = true })
 		add(0, "a success is reported for another intent", func(s *state) {
 			s.apply(rules.Observe(s.operation(),
@@ -210,7 +209,7 @@ func (s state) events(r ruleSet, p timings.Provider, add addEventFunc) {
 }
 
 // addOwnerEvents adds what a process can do as an owner, or before it detects that it has been replaced.
-func (s state) addOwnerEvents(i int, r ruleSet, p timings.Provider, add addEventFunc) {
+func (s state) addOwnerEvents(i int, r ruleSet, p time.Duration, add addEventFunc) {
 	o, by := s.owners[i], s.owner(i)
 	report := func(s *state, out rules.OutcomeType) {
 		s.apply(r.report(s.operation(), by, rules.Outcome{Type: out}, 0, s.now()))
@@ -259,7 +258,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p timings.Provider, add addEvent
 		add(i+1, `has its report "not sent" arrive`, notSent)
 	}
 	add(i+1, `reports "unknown"`, func(s *state) { report(s, rules.OutcomeUnknown) })
-	if !p.Complete() {
+	if p == 0 {
 		add(i+1, "leaves it to a person", func(s *state) { s.apply(rules.Escalate(s.operation(), by, "", s.now())) })
 	}
 }
@@ -269,7 +268,7 @@ func (s state) owner(i int) rules.Owner {
 }
 
 // addCallEvents adds what can happen to the calls of an owner.
-func (s state) addCallEvents(i int, r ruleSet, p timings.Provider, add addEventFunc) {
+func (s state) addCallEvents(i int, r ruleSet, p time.Duration, add addEventFunc) {
 	by := s.owner(i)
 	for n, call := range s.owners[i].calls {
 		if call == none && s.owners[i].permitted {
@@ -282,12 +281,12 @@ func (s state) addCallEvents(i int, r ruleSet, p timings.Provider, add addEventF
 		if call == inFlight {
 			add(i+1, "has its call performed", func(s *state) {
 				s.owners[i].calls[n] = performed
-				if s.effects == 0 || !p.Complete() {
+				if s.effects == 0 || p == 0 {
 					s.effects++
 				}
 			})
 		}
-		if call == inFlight && (s.effects == 0 || !p.Complete()) {
+		if call == inFlight && (s.effects == 0 || p == 0) {
 			add(i+1, "has its call refused", func(s *state) { s.owners[i].calls[n] = refused })
 		}
 		if call != none && r.pending {
@@ -320,7 +319,7 @@ func (s state) addCallEvents(i int, r ruleSet, p timings.Provider, add addEventF
 
 // checkModel visits every state that can be reached, the nearest first, and returns the shortest way to a
 // violation. Without one, it returns how many states have each status.
-func checkModel(r ruleSet, p timings.Provider) (trace []string, reached map[driver.Status]int) {
+func checkModel(r ruleSet, p time.Duration) (trace []string, reached map[driver.Status]int) {
 	type origin struct {
 		from, who int
 		event     string
@@ -364,7 +363,7 @@ func checkModel(r ruleSet, p timings.Provider) (trace []string, reached map[driv
 func TestRulesHoldInEveryOrder(t *testing.T) {
 	for _, p := range providers {
 		for _, pending := range []bool{false, true} {
-			t.Run(fmt.Sprintf("promise=%v,pending=%v", p.Complete(), pending), func(t *testing.T) {
+			t.Run(fmt.Sprintf("promise=%v,pending=%v", p > 0, pending), func(t *testing.T) {
 				t.Parallel()
 				r := correctRules()
 				r.pending = pending

@@ -24,7 +24,7 @@ var firstOwner = rules.Owner{Fence: 1, Since: startTime}
 func takenOverRow(permits int) *row {
 	r := &row{Operation: driver.Operation{
 		Status: driver.Admitted, Fence: 1, OwnedSince: startTime, LeaseUntil: startTime, RecoverAt: startTime,
-		CallBy: startTime.Add(time.Hour), Standing: permits, Permitted: 1,
+		CreatedAt: startTime, CallBy: startTime.Add(time.Hour), Standing: permits, Permitted: 1,
 	}, now: startTime.Add(time.Second)}
 	_ = r.apply(rules.TakeOver(r.Operation, time.Minute, "recovery", r.now))
 	return r
@@ -199,7 +199,7 @@ func TestNotSentReleasesOnlyTheOwnersPermit(t *testing.T) {
 		"another's, beside a third":   {2, 1, nil, 2},
 		"its own, after unknown":      {1, 2, reportByOwner2(unknown, ""), 1},
 		"its second one": {1, 2, func(r *row) error {
-			return r.apply(rules.Permit(r.Operation, rules.OwnerOf(r.Operation), idempotentProvider, r.now))
+			return r.apply(rules.Permit(r.Operation, rules.OwnerOf(r.Operation), unlimitedRetries, r.now))
 		}, 1},
 	} {
 		r := takenOverRow(c.permits)
@@ -239,7 +239,7 @@ func TestRecordedStateNeverRegresses(t *testing.T) {
 				_ = r.apply(rules.TakeOver(r.Operation, time.Minute, "recovery", r.now))
 				owners = append(owners, rules.OwnerOf(r.Operation))
 			case 5:
-				_ = r.apply(rules.Permit(r.Operation, by, idempotentProvider, r.now))
+				_ = r.apply(rules.Permit(r.Operation, by, unlimitedRetries, r.now))
 			case 6:
 				_ = r.apply(rules.Escalate(r.Operation, by, "", r.now))
 			case 7:

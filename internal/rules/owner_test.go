@@ -20,7 +20,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 	permit := func(by rules.Owner, after time.Duration, change func(*driver.Operation)) string {
 		o := owned
 		change(&o)
-		_, err := rules.Permit(o, by, timings.Provider{}, startTime.Add(after))
+		_, err := rules.Permit(o, by, 0, startTime.Add(after))
 		return driver.ReasonOf(err)
 	}
 	resolve := func(
@@ -85,7 +85,7 @@ func TestCallWithin(t *testing.T) { // [O5]
 		"a check before each call":       {timings: timings.Timings{FirstCallWithin: timings.None}.Filled(), lease: time.Minute, window: time.Hour, want: 14 * time.Second},
 	} {
 		o := driver.Operation{LeaseUntil: startTime.Add(c.lease), CallBy: startTime.Add(c.window)}
-		if got := rules.CallWithin(o, &c.timings, startTime); got != c.want {
+		if got := rules.CallWithin(o, &c.timings, 0, startTime); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -6,13 +6,12 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/timings"
 )
 
 var secondOwner = rules.Owner{Fence: 2, Since: startTime.Add(time.Second)}
 
 func secondGetsPermit(r *row) error {
-	return r.apply(rules.Permit(r.Operation, secondOwner, timings.Provider{}, r.now))
+	return r.apply(rules.Permit(r.Operation, secondOwner, 0, r.now))
 }
 
 func TestFormerOwnersFailureNeedsThePermit(t *testing.T) { // [C3, M3]

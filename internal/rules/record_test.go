@@ -6,7 +6,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/timings"
 )
 
 // opWithTwoPermits returns a refund with two outstanding permits, whose second owner has a lease.
@@ -119,9 +118,6 @@ func TestFormerOwnerSavesTheProviderIDOnlyOnce(t *testing.T) { // [G7, M2]
 
 // A failure of the pending record settles the operation, so no call may start that could create another record.
 func TestNoPermitOnceTheProviderHasAcceptedTheAction(t *testing.T) { // [G7, M3]
-	deduplicates := timings.Provider{
-		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
-	}
 	accepted := rules.WithProviderID(rules.PendingReason(""), "re_1")
 	for name, c := range map[string]struct {
 		reason              string
@@ -137,9 +133,10 @@ func TestNoPermitOnceTheProviderHasAcceptedTheAction(t *testing.T) { // [G7, M3]
 		op := opWithTwoPermits(driver.Unknown, c.reason)
 		op.Standing = c.standing
 		op.Permitted = uint64(c.permitted)
+		op.CreatedAt = startTime
 		op.CallBy = startTime.Add(time.Hour)
-		_, permitErr := rules.Permit(op, secondOwner, deduplicates, secondOwner.Since)
-		_, confirmErr := rules.Confirm(op, secondOwner, deduplicates, secondOwner.Since)
+		_, permitErr := rules.Permit(op, secondOwner, unlimitedRetries, secondOwner.Since)
+		_, confirmErr := rules.Confirm(op, secondOwner, unlimitedRetries, secondOwner.Since)
 		for _, err := range []error{permitErr, confirmErr} {
 			if allowed := err == nil; allowed != c.allowed || !allowed && driver.ReasonOf(err) != rules.ReasonNotOwner {
 				t.Errorf("%s: the error is %v, want a permit: %v", name, err, c.allowed)

@@ -45,13 +45,14 @@ type simulation struct {
 	nodes   [2]atomic.Pointer[node]
 	workers [2]atomic.Pointer[process]
 
-	healed       atomic.Bool // no new fault starts
-	restored     atomic.Bool
-	clockOffset  atomic.Int64 // how far the store's clock is ahead
-	storeDown    disruptions
-	nodePaused   disruptions // of any node
-	providerDown deadline
-	disrupted    disruptions // each pause, outage, and delay anywhere
+	healed        atomic.Bool // no new fault starts
+	restored      atomic.Bool
+	keysShortened atomic.Bool
+	clockOffset   atomic.Int64 // how far the store's clock is ahead
+	storeDown     disruptions
+	nodePaused    disruptions // of any node
+	providerDown  deadline
+	disrupted     disruptions // each pause, outage, and delay anywhere
 
 	users      sync.WaitGroup // callers and approvers
 	background sync.WaitGroup // everything else, such as messages in flight
@@ -123,6 +124,9 @@ func (w *simulation) runWithFaults() {
 	}
 	for time.Since(w.start) < faultPeriod {
 		time.Sleep(w.rng.upTo(15 * time.Second))
+		if w.scenario.shorterKeys && !w.keysShortened.Load() && time.Since(w.start) > keyLifetime/4 {
+			w.shortenKeyLifetime()
+		}
 		w.injectFault()
 	}
 	w.healed.Store(true)

@@ -32,8 +32,9 @@ type providerTraits struct {
 }
 
 const (
-	keyLifetime = 2 * time.Minute
-	callWindow  = 90 * time.Second
+	keyLifetime       = 2 * time.Minute
+	formerKeyLifetime = 6 * time.Minute // see shortenKeyLifetime
+	callWindow        = 90 * time.Second
 )
 
 func chooseProviderTraits(r *random) providerTraits {
@@ -49,17 +50,38 @@ func chooseProviderTraits(r *random) providerTraits {
 	}
 }
 
-// timings returns what a handler declares about this provider.
-func (t providerTraits) timings() timings.Kind {
+// declaredTimings returns what a process that starts now declares about the provider.
+func (w *simulation) declaredTimings() timings.Kind {
+	t := w.scenario.provider
 	kind := timings.Kind{PauseAfter: t.pauseAfter}
 	if t.deduplicates {
 		kind.Provider = timings.Provider{
 			AtomicKeys: true, SameParameters: true, KeepsKeysFor: keyLifetime, ClockDifference: 10 * time.Second,
 		}
+		if w.scenario.shorterKeys && !w.keysShortened.Load() {
+			kind.Provider.KeepsKeysFor = formerKeyLifetime
+		}
 	} else if t.pauseAfter > 0 {
 		kind.CallWindow = callWindow // a history doesn't last for the default of a day
 	}
 	return kind
+}
+
+// shortenKeyLifetime replaces each process with one that declares the provider's new, shorter key retention. It must
+// run before the first key expires, so that no declaration is ever false. An outage then keeps the operations open.
+func (w *simulation) shortenKeyLifetime() {
+	outage := w.rng.upTo(2 * keyLifetime)
+	w.logf(allOrders, "the provider now keeps its keys for %v, and is down for %v", keyLifetime, outage)
+	w.keysShortened.Store(true)
+	w.providerDown.extend(outage)
+	for i := range w.nodes {
+		w.nodes[i].Load().crash()
+		w.startNode(i)
+	}
+	for i := range w.workers {
+		w.workers[i].Load().crash()
+		w.startWorker(i)
+	}
 }
 
 // A payment is an entry in the provider's ledger.
