@@ -44,10 +44,11 @@ app.post("/orders/:order/refund", (request, response) => requestRefund(response,
 app.post("/orders/:order/refund/corrections/:revision", async (request, response) => {
   const input = readInput(request);
   const revision = Number(validate("revision", request.params.revision, /^[1-9]\d?$/));
-  // A withdrawal is permanent, and each revision has one successor, so at most one revision can ever run.
   const previousId = refundId(input.order, revision - 1);
   const previous = await refund.withdraw(previousId, { user: input.user, why: "corrected amount" });
-  if (previous.reason !== "withdrawn") {
+  // Both endings are permanent, and each revision has one successor, so at most one revision can ever run.
+  // "failed" isn't permanent: a late success can replace it.
+  if (previous.reason !== "withdrawn" && previous.reason !== "never_started") {
     throw httpError(409, `the previous request can't be withdrawn: ${previous.reason ?? previous.status}`);
   }
   await requestRefund(response, input, revision);

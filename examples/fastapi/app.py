@@ -54,9 +54,10 @@ async def post_refund(order: Order, amount: Amount, user: User) -> JSONResponse:
 
 @app.post("/orders/{order}/refund/corrections/{revision}")
 async def post_correction(order: Order, revision: Revision, amount: Amount, user: User) -> JSONResponse:
-    # A withdrawal is permanent, and each revision has one successor, so at most one revision can ever run.
     previous = await refund.withdraw_async(refund_id(order, revision - 1), user=user, why="corrected amount")
-    if previous.reason != "withdrawn":
+    # Both endings are permanent, and each revision has one successor, so at most one revision can ever run.
+    # "failed" isn't permanent: a late success can replace it.
+    if previous.reason not in ("withdrawn", "never_started"):
         raise HTTPException(409, f"the previous request can't be withdrawn: {previous.reason or previous.status}")
     return await request_refund(order, revision, amount, user)
 
