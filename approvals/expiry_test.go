@@ -26,6 +26,7 @@ type laterStore struct {
 	now         time.Time
 	beforeWrite func() error // can be nil
 	writes      atomic.Int32
+	changes     atomic.Int32 // the writes whose decision changes the request
 }
 
 func (s *laterStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
@@ -57,7 +58,11 @@ func (s *laterStore) Consider(
 	}
 	return s.Approver.Consider(ctx, id, func(known driver.Known) (driver.Step, error) {
 		known.Now = s.now
-		return decide(known)
+		step, err := decide(known)
+		if step.Request != nil {
+			s.changes.Add(1)
+		}
+		return step, err
 	})
 }
 
@@ -164,6 +169,20 @@ func TestOnlyTheFirstReadJustAfterTheDeadlineWrites(t *testing.T) { // [Q21]
 		reader.list(alice)
 		if got := later.writes.Load(); got != step.wantWrites {
 			t.Errorf("%v after the deadline, there are %d writes, want %d", step.late, got, step.wantWrites)
+		}
+	}
+}
+
+func TestReadJustAfterTheDeadlineLeavesADecidedRequestAlone(t *testing.T) { // [Q21]
+	w := newMemFixture(t)
+	reader, later := w.newLaterReader()
+	review := w.submit("ticket-42")
+	later.now = review.AnswerBy
+	later.beforeWrite = func() error { return w.answer(w.desk.Deny, bob, review.Seen, "") }
+	for range 2 { // the denial overtakes the first read's write, and the second read needs none
+		got := reader.readStatus("ticket-42")
+		if got != "denied" || later.writes.Load() != 1 || later.changes.Load() != 0 {
+			t.Errorf("it is %s after %d writes with %d changes", got, later.writes.Load(), later.changes.Load())
 		}
 	}
 }
