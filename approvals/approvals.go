@@ -167,7 +167,8 @@ func (d *Desk) Deny(ctx context.Context, by pawl.Caller, seen, why string) (Revi
 // the request's ID, and none will.
 //
 // Errors:
-//   - ErrRefused: the action has started, or the user isn't the requester.
+//   - ErrRefused: the user isn't the requester, or the action has started. That includes an action that is held or
+//     unsent, which can still run unless an operator records it as failed with admin.Resolve.
 //   - ErrNotFound: the request doesn't exist, or the user can't read it.
 func (d *Desk) Withdraw(ctx context.Context, by pawl.Caller, id, why string) (Review, error) {
 	return toReview(core.Unwrap(d).Withdraw(ctx, toUser(by), id, why))

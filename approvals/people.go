@@ -66,7 +66,9 @@ func (d *Desk) SetPeople(p People) error {
 // Remove the user's access first, or they can approve again. Your application decides who may call Void.
 //
 // Void returns the affected requests. It also returns the fully approved requests that have this user's approval and
-// whose actions haven't started. Those keep the status "approved" unless you revoke their grants.
+// whose actions haven't started. Those keep the status "approved" unless you revoke their grants. Last come those whose
+// operations are open, which Void doesn't stop either. If such a request is "admitted" and has a Reason, its action is
+// unsent, and admin.Resolve can record it as failed. The others may have been sent.
 func (d *Desk) Void(ctx context.Context, by pawl.Caller, name, why string) ([]Review, error) {
 	list, err := core.Unwrap(d).Void(ctx, toUser(by), name, why)
 	return toReviews(list), err

@@ -58,6 +58,17 @@ func TestLateDenialSaysWhoCanStillAct(t *testing.T) {
 	operator.submit("decision", "deny").wantText(409, "no one can stop it", "!you can")
 }
 
+func TestLateAttemptToStopAnUnsentActionSaysWhoCan(t *testing.T) {
+	s := newSite(t)
+	s.ask("alice", "t", credit(), "")
+	denial := s.signIn("carol").get("requests/{t}")
+	revocation := s.signIn("bob").get("requests/{t}/revoke")
+	s.answer("dana", "t", true, "")
+	s.run("grant", "t", credit(), "not_sent")
+	denial.submit("decision", "deny").wantText(409, "wasn't stopped", "an operator can stop it", "!no one")
+	revocation.submit("reason", "fraud").wantText(409, "wasn't stopped", "pawl resolve")
+}
+
 func TestEachStateHasOneLabel(t *testing.T) {
 	s := newSite(t)
 	labels := []string{"denied", "withdrawn", "stopped", "approved", "in progress"}

@@ -180,8 +180,6 @@ func (g *Gate) storeRevocation(ctx context.Context, r driver.Revocation) error {
 	case found.Operation.Status == driver.Revoked:
 		return nil
 	}
-	return rules.Refused(rules.ReasonUsed,
-		"grant %s was already used by operation %s, which is %s, and revoking changed nothing; "+
-			"an operator can stop an operation that wasn't called yet with pawl resolve",
-		rules.Quoted(r.Use.Name), r.ID, found.Operation.Status)
+	return rules.Refused(rules.ReasonUsed, "grant %s was already used, and revoking changed nothing; %s",
+		rules.Quoted(r.Use.Name), rules.DescribeNotStopped(*found.Operation))
 }

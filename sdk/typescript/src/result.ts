@@ -180,3 +180,13 @@ export function decodeResult(text: string): unknown {
     return text;
   }
 }
+
+/** Makes the text of an unfinished action say that the withdrawal didn't stop it. */
+export function afterWithdrawal<V>(result: Result<V>): Result<V> {
+  if (result?.status !== "waiting" && result?.status !== "unknown") return result;
+  const unsent =
+    "It hasn't been sent yet, and can still run unless an operator stops it with: " +
+    `pawl resolve ${result.operationId} failed --reason TEXT`;
+  const state = result.status === "waiting" ? unsent : result.text;
+  return { ...result, text: `It is too late to withdraw the request, so the action wasn't stopped. ${state}` };
+}

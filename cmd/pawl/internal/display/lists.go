@@ -98,7 +98,7 @@ func Voided(user string, requests []approvals.Review) Table {
 	for _, r := range requests {
 		effect := "is void"
 		if r.Status != rules.RequestWaiting {
-			effect = "has already taken effect; pawl revoke stops the action if it hasn't started"
+			effect = "has already taken effect; " + rules.HowToStop(r.OperationID, r.Status, r.Reason)
 		}
 		rows = append(rows, []any{r.ID, r.Tenant, r.Status, effect})
 	}

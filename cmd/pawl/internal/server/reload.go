@@ -168,7 +168,7 @@ type replacedApprovers struct {
 
 // invalidateStaleApprovals invalidates each approval on a pending request that a replaced configuration allowed but the
 // current one doesn't [Q11]. A request that is already fully approved is only logged, because stopping it requires
-// revoking its grant.
+// revoking its grant or resolving its operation.
 //
 // An approval that was authenticated before the reload can be written after this scan. A replaced configuration
 // therefore stays in p.replaced, and later reloads scan again, until no such approval can still be in flight.
@@ -187,10 +187,9 @@ func (p *process) invalidateStaleApprovals(ctx context.Context, current approver
 			})
 		})
 	for _, r := range reviews {
-		if r.Status == rules.RequestApproved {
-			slog.Warn("pawl: a user who lost access has approved an action that hasn't started; "+
-				"to stop it, revoke its grant",
-				"operation", r.OperationID)
+		if r.Status != rules.RequestWaiting {
+			slog.Warn("pawl: a user who lost access has approved an action that is still open",
+				"operation", r.OperationID, "advice", rules.HowToStop(r.OperationID, r.Status, r.Reason))
 			continue
 		}
 		slog.Info("pawl: invalidated the approval of a user who lost access", "operation", r.OperationID)
