@@ -74,9 +74,9 @@ func newStoppingFixture(t *testing.T, state string) *stoppingFixture {
 		must.Value(f.desk.Approve(ctx, by, must.Value(f.desk.Get(ctx, by, id)).Seen, ""))
 	}
 	if state == "held" {
-		run("earlier")
-		approve("earlier", f.dana)
-		run("earlier")
+		run("another-refund")
+		approve("another-refund", f.dana)
+		run("another-refund")
 	}
 	run("target")
 	f.target = must.Value(f.desk.Get(ctx, f.dana, "target"))
@@ -131,7 +131,7 @@ func TestEachWayOfStoppingWorksOrSaysThatItDidNot(t *testing.T) { // [Q11]
 				synctest.Test(t, func(t *testing.T) {
 					f := newStoppingFixture(t, states[i])
 					got := strings.ReplaceAll(f.tryToStop(t.Context(), way), f.target.OperationID, "OPERATION")
-					if !regexp.MustCompile(want).MatchString(got) || strings.Contains(got, "earlier") {
+					if !regexp.MustCompile(want).MatchString(got) || strings.Contains(got, "another-refund") {
 						t.Errorf("the response is %q, want %q", got, want)
 					}
 					f.repaired.Store(true)
