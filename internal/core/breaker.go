@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // Limits of a breaker.
@@ -13,14 +14,21 @@ const (
 	firstProbeInterval = 10 * time.Second
 	maxProbeDoublings  = 6
 	maxSuspects        = 1000 // bounds the memory, and so PauseAfter
+
+	admissionsPerRead = 20               // without an answer, before the oldest one is read from the store
+	rereadInterval    = 10 * time.Second // between the reads of the latest suspects during a pause
+	maxRereads        = 16
 )
 
 // A breaker is one process's circuit breaker for a kind with PauseAfter [G9]. After threshold different actions in a
-// row have failed, the kind is paused: its untried actions must wait, except for an occasional probe. An answer from
-// the provider ends the pause.
+// row have failed, the kind is paused: its unsent actions must wait, except for an occasional probe. The provider's
+// answer to a call ends the pause.
+//
+// Behind a load balancer, a worker can report its call to another process. The breaker therefore also selects a few
+// actions whose outcomes this process must read from the store.
 //
 // A breaker only decides who waits, and has no part in call permits, so an error here can't run an action twice.
-// hold.go applies its decisions. All times are on the store's clock.
+// hold.go applies its decisions. Each time.Time is on the store's clock.
 type breaker struct {
 	threshold int
 
@@ -29,6 +37,10 @@ type breaker struct {
 	tenants   []string             // those of the failed actions; at most threshold
 	probes    int                  // during this pause
 	lastProbe time.Time            // or the start of the pause
+
+	unreported  []driver.OperationID // the oldest tasks since the last answer whose calls weren't reported here
+	admissions  int                  // tasks since the last answer, or since unreported was last read
+	sinceReread wait.Stopwatch       // or since the start of the pause
 }
 
 // isPaused reports whether any action might have to wait. It is false for a nil breaker.
@@ -49,6 +61,7 @@ func (b *breaker) recordFailure(op *driver.Operation, now time.Time) (paused boo
 	defer b.mu.Unlock()
 	wasPaused := b.isPausedLocked()
 	b.addSuspect(op.ID)
+	b.unreported = without(b.unreported, op.ID)
 	if b.sparesTenant(op.Caller.Tenant) {
 		b.tenants = append(b.tenants, op.Caller.Tenant)
 	}
@@ -57,24 +70,76 @@ func (b *breaker) recordFailure(op *driver.Operation, now time.Time) (paused boo
 	}
 	b.probes = 0
 	b.lastProbe = now
+	b.sinceReread = wait.Start()
+	b.unreported = nil // an answer from before the pause must not end it
 	return true
 }
 
 // recordAnswer records a success, a decline, or a pending result, and reports whether that ends a pause. If it comes
-// from a lookup or a webhook, it counts only for a suspect: an older action's record says nothing about today's calls.
+// from a lookup or a webhook, it clears only that action, because a provider can perform calls that time out.
 func (b *breaker) recordAnswer(id driver.OperationID, fromCall bool) (resumed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !fromCall && !slices.Contains(b.suspects, id) {
-		return false
+	wasPaused := b.isPausedLocked()
+	b.suspects = without(b.suspects, id)
+	b.unreported = without(b.unreported, id)
+	if fromCall {
+		b.suspects = nil
+		b.unreported = nil
+		b.admissions = 0
 	}
-	resumed = b.isPausedLocked()
-	b.suspects = nil
-	b.tenants = nil
-	return resumed
+	if len(b.suspects) == 0 {
+		b.tenants = nil
+	}
+	return wasPaused && !b.isPausedLocked()
 }
 
-// mustWait reports whether an untried action must wait. If a probe is due, op becomes that probe. The result then stays
+// recordAdmission records that a caller got a new task from this process. It does nothing for a nil breaker.
+func (b *breaker) recordAdmission(id driver.OperationID) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.admissions++
+	if len(b.unreported) < b.threshold {
+		b.unreported = append(b.unreported, id)
+	}
+}
+
+// takeDueReads reports whether it is time to read the unreported tasks, and returns the suspects that are due to be
+// read again. Only one caller gets each turn.
+func (b *breaker) takeDueReads() (unreported bool, suspects []driver.OperationID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.admissions >= admissionsPerRead {
+		b.admissions = 0
+		unreported = true
+	}
+	if b.isPausedLocked() && b.sinceReread.Elapsed() >= rereadInterval {
+		b.sinceReread = wait.Start()
+		suspects = slices.Clone(b.suspects[max(len(b.suspects)-maxRereads, 0):])
+	}
+	return unreported, suspects
+}
+
+func (b *breaker) oldestUnreported() (_ driver.OperationID, exists bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.unreported) == 0 {
+		return driver.OperationID{}, false
+	}
+	return b.unreported[0], true
+}
+
+// forgetUnreported makes the next read start with a newer task.
+func (b *breaker) forgetUnreported() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unreported = nil
+}
+
+// mustWait reports whether an unsent action must wait. If a probe is due, op becomes that probe. The result then stays
 // false for op, because a store can repeat a decision.
 func (b *breaker) mustWait(op *driver.Operation, now time.Time) bool {
 	b.mu.Lock()
@@ -109,4 +174,8 @@ func (b *breaker) addSuspect(id driver.OperationID) {
 		b.suspects = slices.Delete(b.suspects, 0, 1)
 	}
 	b.suspects = append(b.suspects, id)
+}
+
+func without(ids []driver.OperationID, id driver.OperationID) []driver.OperationID {
+	return slices.DeleteFunc(ids, func(other driver.OperationID) bool { return other == id })
 }

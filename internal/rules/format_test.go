@@ -20,6 +20,18 @@ func TestFormatOfNeverStarted(t *testing.T) {
 	formattest.WantBytes(t, NeverStarted(""), "never started: the time for provider calls is over")
 }
 
+func TestFormatOfHeldReason(t *testing.T) {
+	const held = "it is held, because several calls of its kind have failed in a row"
+	now := time.Now()
+	for last, want := range map[string]string{"": held, "status 429": held + "; the last attempt: status 429"} {
+		op := driver.Operation{Status: driver.Admitted, Reason: last, CallBy: now.Add(time.Hour)}
+		for range 2 {
+			op = Hold(op, time.Minute, now).Next
+			formattest.WantBytes(t, op.Reason, want)
+		}
+	}
+}
+
 func TestFormatOfDifference(t *testing.T) {
 	approved := driver.Intent{Kind: "credit", Details: `{"account":"A","amount":"1","note":"n"}`}
 	reported := driver.Intent{Kind: "refund", Details: `{"account":"A","amount":"<2>"}`}

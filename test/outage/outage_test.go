@@ -1,5 +1,6 @@
 // These tests play bad days on the simulated clock, with a provider that doesn't deduplicate, and count the actions
-// that need an operator. Each runs with a gate, and with a worker behind a server.
+// that need an operator. Each runs with a gate, with a worker behind one server, and with a worker behind two
+// servers in round robin.
 package outage_test
 
 import (
@@ -12,6 +13,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +21,8 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/memstore"
@@ -37,7 +41,12 @@ const (
 	raises
 	timesOut
 	staysPending
+	limitsThenRaises // responds with 429 for the first rateLimitPeriod
+	timesOutButPays  // performs 30% of the calls
+	rejectsKey       // lookups fail too
 )
+
+const rateLimitPeriod = 10 * time.Minute
 
 // A badDay is a stream of approved refunds, and what happens to their calls.
 type badDay struct {
@@ -48,7 +57,8 @@ type badDay struct {
 	affects      func(number int) bool // by default, all refunds
 	isolated     bool                  // whether the affected refunds have their own tenant
 	unattended   bool                  // whether requesters leave the start to a worker
-	maxEscalated int                   // zero for the affected refunds, in which case no other one may be held
+	sequential   bool                  // whether one job runs each refund in turn, and no worker polls until the repair
+	maxEscalated int                   // for each server; if zero, only affected refunds may escalate or be held
 }
 
 func TestBadDaysCostFewActions(t *testing.T) { // [G9]
@@ -63,12 +73,17 @@ func TestBadDaysCostFewActions(t *testing.T) { // [G9]
 		"random failures":  {refunds: 1000, interval: time.Second, fault: raises, lasts: outage, affects: isUnlucky},
 		"pending results":  {refunds: 100, interval: time.Second, fault: staysPending, lasts: outage},
 		"a tenant's batch": {refunds: 200, interval: time.Second, fault: raises, lasts: outage, affects: isInBatch, isolated: true},
+		"a rate limit":     {refunds: 1000, interval: time.Second, fault: limitsThenRaises, lasts: outage, maxEscalated: 50},
+		"paid timeouts":    {refunds: 1000, interval: time.Second, fault: timesOutButPays, lasts: outage, maxEscalated: 50},
+		"a revoked key":    {refunds: 1000, interval: time.Second, fault: rejectsKey, lasts: outage, maxEscalated: 50},
+		"a sequential job": {refunds: 1000, interval: 800 * time.Millisecond, fault: raises, lasts: outage, sequential: true, maxEscalated: 50},
+		"a healthy job":    {refunds: 1000, interval: 800 * time.Millisecond, fault: raises, lasts: outage, sequential: true, affects: isUnlucky},
 	} {
-		for _, runner := range []string{"gate", "worker"} {
+		for servers, runner := range []string{"gate", "one server", "two servers"} {
 			t.Run(name+"/"+runner, func(t *testing.T) {
 				needtest.SecondTier(t, needtest.Slow)
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { day.play(t, runner == "worker") })
+				synctest.Test(t, func(t *testing.T) { day.play(t, servers) })
 			})
 		}
 	}
@@ -84,9 +99,9 @@ func (day badDay) request(number int) approvals.Request {
 	return r
 }
 
-func (day badDay) play(t *testing.T, viaServer bool) {
+func (day badDay) play(t *testing.T, servers int) {
 	p := &provider{day: day, repairAt: time.Now().Add(day.lasts), paid: map[int]int{}}
-	app := start(t, p, viaServer)
+	app, startWorker := start(t, p, servers)
 	var requesters sync.WaitGroup
 	for number := range day.refunds {
 		time.Sleep(day.interval)
@@ -97,13 +112,23 @@ func (day badDay) play(t *testing.T, viaServer bool) {
 			}
 			op, err := app.Run(t.Context(), day.request(number))
 			mayBeHeld := day.maxEscalated > 0 || day.isolated && day.isAffected(number)
-			if op.Status == pawl.StatusAdmitted && (!mayBeHeld || !strings.Contains(err.Error(), "it is held")) {
+			isWaiting := op.Status == pawl.StatusAdmitted && day.fault != limitsThenRaises // a 429 delays it too
+			if isWaiting && (!mayBeHeld || !strings.Contains(err.Error(), "it is held")) {
 				t.Errorf("refund %d is delayed: %v", number, err)
 			}
 		})
+		if day.sequential {
+			requesters.Wait()
+		}
 	}
 	requesters.Wait()
-	time.Sleep(time.Until(p.repairAt) + 25*time.Minute)
+	time.Sleep(time.Until(p.repairAt))
+	if op, _ := app.Result(t.Context(), day.request(0)); day.fault == rejectsKey &&
+		op.Status != pawl.StatusNeedsReconciliation { // [G5]
+		t.Errorf("after %v, the first refund is still %s", day.lasts, op.Status)
+	}
+	startWorker()
+	time.Sleep(25 * time.Minute)
 	escalated := 0
 	for number := range day.refunds {
 		op, err := app.Result(t.Context(), day.request(number))
@@ -114,8 +139,8 @@ func (day badDay) play(t *testing.T, viaServer bool) {
 		}
 	}
 	t.Logf("%d of %d refunds need an operator", escalated, day.refunds)
-	if day.maxEscalated > 0 && escalated > day.maxEscalated {
-		t.Errorf("want at most %d", day.maxEscalated)
+	if limit := day.maxEscalated * max(servers, 1); limit > 0 && escalated > limit {
+		t.Errorf("want at most %d", limit)
 	}
 }
 
@@ -126,40 +151,69 @@ type requester interface {
 	Result(context.Context, approvals.Request) (pawl.Operation, error)
 }
 
-func start(t *testing.T, p *provider, viaServer bool) requester {
-	ctx, quiet := t.Context(), slog.New(slog.DiscardHandler)
-	var handlers []pawl.Handler
-	if !viaServer {
-		handlers = append(handlers, pawl.Handle(p))
+// A keyedJob runs each request under an idempotency key. That takes one admission and one report, so in round robin,
+// one server gets all admissions.
+type keyedJob struct{ *client.Client }
+
+func (j keyedJob) Run(ctx context.Context, r approvals.Request) (pawl.Operation, error) {
+	return j.Execute(ctx, pawl.Request{Under: pawl.Key(r.ID), Caller: r.For, Intent: r.Intent})
+}
+
+func (j keyedJob) Result(ctx context.Context, r approvals.Request) (pawl.Operation, error) {
+	return j.Status(ctx, pawl.Request{Under: pawl.Key(r.ID), Caller: r.For, Intent: r.Intent})
+}
+
+// start returns the application, which is a gate if there are no servers. startWorker adds a worker if none polls yet.
+func start(t *testing.T, p *provider, servers int) (app requester, startWorker func()) {
+	ctx, quiet, store := t.Context(), slog.New(slog.DiscardHandler), must.Value(memstore.New(nil))
+	rule := approvals.Rule{Kind: "refund.create", Free: true}
+	newGate := func(handlers ...pawl.Handler) *pawl.Gate {
+		gate := must.Value(pawl.New(ctx, store, &pawl.Config{Logger: quiet}, handlers...))
+		t.Cleanup(func() { must.Succeed(t, gate.Close()) })
+		return gate
 	}
-	gate := must.Value(pawl.New(ctx, must.Value(memstore.New(nil)), &pawl.Config{Logger: quiet}, handlers...))
-	t.Cleanup(func() { must.Succeed(t, gate.Close()) })
-	desk := must.Value(approvals.New(ctx, gate, approvals.Rule{Kind: "refund.create", Free: true}))
-	if !viaServer {
-		return desk
+	if servers == 0 {
+		return must.Value(approvals.New(ctx, newGate(pawl.Handle(p)), rule)), func() {}
 	}
 	trustAll := func(context.Context, string) (service.Credential, error) {
 		return service.Credential{Rights: service.AllRights()}, nil
 	}
-	api := must.Value(service.New(ctx, gate, trustAll, &service.Options{
-		Logger: quiet, Approvals: desk, Tasks: map[string]timings.Kind{"refund.create": p.Timings()},
-	}))
-	t.Cleanup(api.Stop)
-	options := &client.Options{HTTP: &http.Client{Transport: inMemory{api}}, Logger: quiet}
-	worker := must.Value(client.Open("http://127.0.0.1", "token", options, pawl.Handle(p)))
-	t.Cleanup(func() { must.Succeed(t, worker.Close()) })
-	return worker
+	balancer := &roundRobin{}
+	for range servers {
+		gate := newGate()
+		options := &service.Options{Logger: quiet, Tasks: map[string]timings.Kind{"refund.create": p.Timings()}}
+		if !p.day.sequential {
+			options.Approvals = must.Value(approvals.New(ctx, gate, rule))
+		}
+		api := must.Value(service.New(ctx, gate, trustAll, options))
+		t.Cleanup(api.Stop)
+		balancer.servers = append(balancer.servers, api)
+	}
+	newClient := func(passive bool) *client.Client {
+		options := &client.Options{HTTP: &http.Client{Transport: balancer}, Passive: passive, Logger: quiet}
+		c := must.Value(client.Open("http://127.0.0.1", "token", options, pawl.Handle(p)))
+		t.Cleanup(func() { must.Succeed(t, c.Close()) })
+		return c
+	}
+	if p.day.sequential {
+		return keyedJob{Client: newClient(true)}, func() { newClient(false) }
+	}
+	return newClient(false), func() {}
 }
 
-// inMemory sends requests straight to a handler, because the simulated clock doesn't advance during network I/O.
-type inMemory struct{ http.Handler }
+// roundRobin sends each request straight to the next server's handler, because the simulated clock doesn't advance
+// during network I/O.
+type roundRobin struct {
+	servers []http.Handler
+	sent    atomic.Int32
+}
 
-func (m inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b *roundRobin) RoundTrip(r *http.Request) (*http.Response, error) {
 	r, response := r.Clone(r.Context()), httptest.NewRecorder()
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
-	m.ServeHTTP(response, r)
+	b.servers[int(b.sent.Add(1))%len(b.servers)].ServeHTTP(response, r)
 	return response.Result(), nil
 }
 
@@ -183,27 +237,47 @@ func (p *provider) faultOf(r refund) fault {
 func (p *provider) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outcome, error) {
 	time.Sleep(200 * time.Millisecond)
 	switch p.faultOf(c.Intent) {
-	case raises:
+	case limitsThenRaises:
+		if time.Until(p.repairAt) > p.day.lasts-rateLimitPeriod {
+			var limited pawl.Outcome // as a provider file reports it; a worker sends only "not sent"
+			core.WrapInto(&limited, rules.Outcome{
+				Type: rules.OutcomeNotSent, Reason: "status 429", PausesKind: true, RetryAfter: 30 * time.Second,
+			})
+			return limited, nil
+		}
+		fallthrough
+	case raises, rejectsKey:
 		return pawl.Outcome{}, errors.New("broken")
+	case timesOutButPays:
+		if c.Intent.Number%10 < 3 {
+			p.pay(c.Intent)
+		}
+		fallthrough
 	case timesOut:
 		<-ctx.Done()
 		return pawl.Outcome{}, ctx.Err()
 	}
-	p.mu.Lock()
-	p.paid[c.Intent.Number]++
-	p.mu.Unlock()
+	p.pay(c.Intent)
 	_, outcome, err := p.Find(ctx, c)
 	return outcome, err
 }
 
 func (p *provider) Find(_ context.Context, c pawl.Call[refund]) (refund, pawl.Outcome, error) {
 	switch {
+	case p.faultOf(c.Intent) == rejectsKey:
+		return c.Intent, pawl.Outcome{}, errors.New("status 401")
 	case p.timesPaid(c.Intent.Number) == 0:
 		return c.Intent, pawl.Absent(), nil
 	case p.faultOf(c.Intent) == staysPending:
 		return c.Intent, pawl.Pending("re_1"), nil
 	}
 	return c.Intent, pawl.Succeeded("re_1"), nil
+}
+
+func (p *provider) pay(r refund) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.paid[r.Number]++
 }
 
 func (p *provider) timesPaid(number int) int {
