@@ -55,7 +55,7 @@ func TestLateDenialSaysWhoCanStillAct(t *testing.T) {
 	approver.submit("decision", "deny", "reason", "fraud").
 		wantText(409, "alice, can withdraw it", "an operator with the revoke permission", "fraud", "!you can")
 	s.run("grant", "t", credit(), "")
-	operator.submit("decision", "deny").wantText(409, "no one can stop it", "!you can")
+	operator.submit("decision", "deny").wantText(409, "may have been sent", "!you can")
 }
 
 func TestLateAttemptToStopAnUnsentActionSaysWhoCan(t *testing.T) {

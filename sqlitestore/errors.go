@@ -22,7 +22,8 @@ func (o outageError) Error() string { return string(o) }
 
 const (
 	errMoved outageError = "the file, or the -wal or -shm file beside it, was moved, deleted, or replaced " +
-		"while the store was open; stop all processes that use it, and start them again"
+		"while the store was open; stop all processes that use it, and start them again; " +
+		"if none of them touched these files, look for a second SQLite library in this process"
 	errWALMissing outageError = "another process has the file open, but its -wal and -shm files are missing: " +
 		"they were deleted, or that process uses another path; " +
 		"stop that process normally so that it saves their data, and use the same path everywhere"
