@@ -160,3 +160,33 @@ func TestDashboardQueries(t *testing.T) {
 	}
 	promtool(t, "check", "rules", path)
 }
+
+// Grafana gives a tile without data the color of its first threshold. A range query would keep showing its last value.
+func TestTileWithoutDataIsGray(t *testing.T) {
+	var dashboard struct {
+		Panels []struct {
+			Type, Title string
+			Targets     []struct {
+				Expr    string
+				Instant bool
+			}
+			FieldConfig struct {
+				Defaults struct {
+					Thresholds struct{ Steps []struct{ Color string } }
+				}
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(read(t, monitoring+"dashboard.json")), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	for _, panel := range dashboard.Panels {
+		if panel.Type != "stat" {
+			continue
+		}
+		query, color := panel.Targets[0], panel.FieldConfig.Defaults.Thresholds.Steps[0].Color
+		if color != "gray" || !query.Instant || strings.Contains(query.Expr, "vector(") {
+			t.Errorf("without data, the tile %q can look healthy: it is %s, with %+v", panel.Title, color, query)
+		}
+	}
+}
