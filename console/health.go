@@ -26,7 +26,7 @@ type healthPage struct {
 
 // OpenProblems returns the number of items that the page lists first.
 func (p healthPage) OpenProblems() int {
-	n := p.Problems + p.Warnings + len(p.Unsettled.Rejections)
+	n := p.Problems + p.Warnings + p.Unsettled.BlockedCount()
 	counts := []int{p.Unsettled.NeedOperator, p.Disputed, len(p.Unfulfilled.Rows)}
 	if p.Backlog != nil {
 		counts = append(counts, p.Backlog.Undelivered, p.Backlog.Expiring)

@@ -35,7 +35,7 @@ func (s *Session) ResumeTask(ctx context.Context, operationID string, from api.F
 	default:
 		stopwatch := wait.Start()
 		if task, taken := s.gates.taskGate.ResumeTask(ctx, known); taken {
-			resumed.Task = new(viewTask(task, stopwatch))
+			resumed.Task = new(s.viewTask(task, stopwatch))
 		}
 	}
 	deliveredAt := known.Request.DeliveredAt

@@ -179,3 +179,14 @@ func TestExecuteFuncSharesItsKindsPause(t *testing.T) { // [G9]
 		}
 	})
 }
+
+func TestShortenedCallWindowIsLogged(t *testing.T) {
+	for window, want := range map[time.Duration]bool{0: false, 4 * time.Minute: false, time.Hour: true} {
+		scenario(t, func(w *fixture) {
+			w.serveTasks(timings.Kind{CallWindow: window, Provider: deduplication})
+			if strings.Contains(w.log(), "CallWindow is shortened to 4m") != want {
+				w.Errorf("with the window %v, the log is %q", window, w.log())
+			}
+		})
+	}
+}

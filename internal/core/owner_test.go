@@ -43,7 +43,7 @@ func TestInitialPermitIsUnusableIfAnyCheckFails(t *testing.T) { // [O5, G6]
 				Status: driver.Admitted, Fence: 1, Permitted: 1, Standing: 1,
 				OwnedSince: time.Now(), LeaseUntil: end, CallBy: end,
 			}}
-			g := &Gate{engine: &engine{store: store}}
+			g := &Gate{engine: &engine{settings: settings{store: store}}}
 			limits := timings.Timings{FirstCallWithin: time.Second, CallWithin: time.Minute}
 			o := g.newOwner(*store.op, &handler{timings: limits})
 			time.Sleep(c.insertTakes)

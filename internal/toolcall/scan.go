@@ -118,7 +118,7 @@ func (h *Holder) scanUntil(ctx context.Context, isTooOld func(approvals.Review) 
 	var newest time.Time
 	list := func(f approvals.Filter) (api.ReviewList, error) { return h.backend.Reviews(ctx, f, nil) }
 pages:
-	for page, err := range api.RequestPages(approvals.Filter{Kinds: h.options.kinds()}, list) {
+	for page, err := range api.RequestPages(approvals.Filter{Kinds: h.options.AllKinds()}, list) {
 		if err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ pages:
 
 // adoptUnfinished passes the approved and the running calls of any age to adoptRequest.
 func (h *Holder) adoptUnfinished(ctx context.Context) error {
-	found, err := h.backend.FindToolCalls(ctx, api.ToolCallSearch{Kinds: h.options.kinds()})
+	found, err := h.backend.FindToolCalls(ctx, api.ToolCallSearch{Kinds: h.options.AllKinds()})
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (h *Holder) lookUpNumbers(ctx context.Context, a action) error {
 // scanQueue returns the current state of the requests that can keep j from starting, and starts any missing jobs.
 func (h *Holder) scanQueue(ctx context.Context, j *job) (queue, error) {
 	call := j.status().request
-	q, err := readQueue(ctx, h.backend.Reviews, nil, call, h.options.kinds())
+	q, err := readQueue(ctx, h.backend.Reviews, nil, call, h.options.AllKinds())
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,7 @@ func NewLocalBackend(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk,
 	if err := core.CheckKindTimings(access.TimingsOf(gate), kindTimings, names); err != nil {
 		return nil, driver.Errorf(driver.ErrMisconfigured, "%w", err)
 	}
-	for _, kind := range o.kinds() {
+	for _, kind := range o.AllKinds() {
 		kinds[kind] = kindTimings
 	}
 	gates, err := access.New(ctx, gate, nil, pawl.Config{Logger: o.Logger}, kinds)
