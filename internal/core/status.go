@@ -53,7 +53,7 @@ func (g *Gate) readOperation(
 	for _, intent := range []driver.Intent{target.Intent, target.Signed.Intent} {
 		if intent.Kind != "" &&
 			!rules.Compare(g.identity.Secret, *found.Operation, target.Use, intent, target.Caller).Intent {
-			return none, now, rules.AddTypeHint(found.Operation.Intent, intent, rules.KeyReused(target.Use))
+			return none, now, rules.AddFieldHint(found.Operation.Intent, intent, rules.KeyReused(target.Use))
 		}
 	}
 	return *found.Operation, found.Now, nil
