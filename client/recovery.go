@@ -176,18 +176,29 @@ func (c *Client) lookUpEscalated(ctx context.Context, h core.Handler) {
 			if err != nil || ctx.Err() != nil {
 				return
 			}
-			watch := wait.Start()
-			observed, outcome, err := h.LookUp(ctx, t.call, timingsOf(h).FindTimeout)
-			if rules.Settles(outcome, w.SeveralCalls) {
-				err = c.observeLookup(ctx, t.Operation.ID, observed, outcome)
-			}
-			c.emitEvent(ctx, core.EventLookup, t, watch.Elapsed(), err)
+			c.reconcile(ctx, h, t, w.SeveralCalls)
 		}
 		if page.Next == "" {
 			return
 		}
 		filter.Cursor = page.Next
 	}
+}
+
+// reconcile looks up one escalated operation, and records a conclusive outcome, even if it arrives late.
+func (c *Client) reconcile(ctx context.Context, h core.Handler, t Task, severalCalls bool) {
+	watch, timeout := wait.Start(), timingsOf(h).FindTimeout
+	saveLate := func(observed driver.Intent, outcome rules.Outcome) {
+		if rules.Settles(outcome, severalCalls) { // after an error, the next round retries
+			_ = c.observeLookup(context.WithoutCancel(ctx), t.Operation.ID, observed, outcome)
+		}
+	}
+	lookup := core.BoundedLookup{Timeout: timeout, Wait: timeout, SaveLate: saveLate}
+	observed, outcome, err := lookup.Run(ctx, &h, t.call, c.startWork)
+	if rules.Settles(outcome, severalCalls) {
+		err = c.observeLookup(ctx, t.Operation.ID, observed, outcome)
+	}
+	c.emitEvent(ctx, core.EventLookup, t, watch.Elapsed(), err)
 }
 
 // observeLookup records the intent and the outcome that a lookup found at the provider.

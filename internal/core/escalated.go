@@ -79,15 +79,11 @@ func (g *Gate) prepareLookupRound(ctx context.Context, h *handler) func() {
 				if !h.canLookUp(op) {
 					continue
 				}
-				providerIntent, outcome, _ := g.lookUp(ctx, op, h) // lookUp emits the error as an event
-				if outcome.PausesKind {                            // the next round tries again
+				providerIntent, outcome, _ := g.lookUp(ctx, op, h, h.timings.FindTimeout) // it emits the error
+				if outcome.PausesKind {                                                   // the next round tries again
 					return
 				}
-				if rules.Settles(outcome, !outcome.Record.CoversAllCalls(op)) {
-					_, _ = g.saveObservation(ctx, rules.Observation{
-						ID: op.ID, Intent: providerIntent, Outcome: outcome, Source: rules.SourceLookup,
-					})
-				}
+				g.saveIfConclusive(ctx, op, providerIntent, outcome)
 			}
 			if page.Next == "" {
 				return

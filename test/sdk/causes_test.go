@@ -36,6 +36,8 @@ type callFault struct {
 const (
 	refusedConnection = "a refused connection"
 	killedProcess     = "a killed process"
+	hungAction        = "a hung action"
+	hungLookup        = "a hung lookup"
 	viaGate           = "a Go handler"
 	viaProviderFile   = "a provider file"
 )
@@ -49,6 +51,8 @@ func callFaults() []callFault {
 		{"a 500", 500, problem, [4]string{"returned an error", "status 500", "HTTPError", "HTTPError"}},
 		{"an exception", 200, "confidential", [4]string{"panicked", "JSON", "JSONDecodeError", "SyntaxError"}},
 		{name: killedProcess},
+		{name: hungAction},
+		{hungLookup, 500, problem, [4]string{"Find didn't return", "", "find didn't return", "find didn't return"}},
 	}
 }
 
@@ -72,6 +76,9 @@ func TestEveryClientKeepsTheCauseOfAFailedCall(t *testing.T) { // [M12, S2]
 	} {
 		running.Go(func() {
 			for _, fault := range callFaults() {
+				if name == viaProviderFile && (fault.name == hungAction || fault.name == hungLookup) {
+					continue // it runs none of the application's code
+				}
 				t.Run(name+"/"+fault.name, func(t *testing.T) {
 					f := newCauseFixture(t, binary, name, fault)
 					f.check(f.play(client.command), fault.causes[client.column])
@@ -98,7 +105,7 @@ func newCauseFixture(t *testing.T, binary, client string, fault callFault) *caus
 		T: t, binary: binary, client: client, fault: fault, dir: t.TempDir(), timeout: "100",
 		api: porttest.Reserve(t), metrics: porttest.Reserve(t), provider: porttest.Reserve(t),
 	}
-	if fault.status == 0 {
+	if fault.status == 0 || fault.name == hungLookup {
 		f.timeout = "4"
 	}
 	kind := "call_timeout: " + f.timeout + "s"
@@ -181,6 +188,11 @@ func (f *causeFixture) await(what string, holds func() bool) {
 	}
 }
 
+func (f *causeFixture) awaitLog(text string) {
+	f.Helper()
+	f.await(text, func() bool { return strings.Contains(read(f.T, f.log.Name()), text) })
+}
+
 func (f *causeFixture) awaitOperation(holds func(driver.Operation) bool) driver.Operation {
 	var page driver.Page[driver.Operation]
 	f.await("the operation", func() bool {
@@ -194,7 +206,7 @@ func (f *causeFixture) awaitOperation(holds func(driver.Operation) bool) driver.
 func (f *causeFixture) play(command []string) driver.Operation {
 	startClient := func() (kill func()) {
 		env := []string{"PAWL_SERVER=http://" + f.api, "PAWL_TOKEN=" + appToken, "METRICS=" + f.metrics}
-		return f.start(env, slices.Concat(command, []string{"http://" + f.provider, f.timeout})...)
+		return f.start(env, slices.Concat(command, []string{"http://" + f.provider, f.timeout, f.fault.name})...)
 	}
 	if f.fault.name != refusedConnection {
 		f.startProvider()
@@ -215,6 +227,15 @@ func (f *causeFixture) play(command []string) driver.Operation {
 		f.await("the call", f.wasCalled.Load)
 		killOwner()
 		restartOwner()
+	case hungAction:
+		f.awaitLog("still running after its timeout")
+		if strings.Contains(read(f.T, f.log.Name()), "Execute:") {
+			f.Error("the caller got a result while its action was running")
+		}
+		killOwner()
+		restartOwner()
+	case hungLookup: // the next lookup succeeds
+		f.awaitLog("didn't return in time")
 	}
 	return f.awaitOperation(func(op driver.Operation) bool { return !op.Status.Open() })
 }
@@ -227,7 +248,11 @@ func (f *causeFixture) check(op driver.Operation, cause string) {
 		f.Errorf("want the cause %q in the history:\n%s", cause, text)
 	}
 	// One takeover follows each failed call. Only a refused connection can have several, on a busy machine.
-	count := fmt.Sprintf(`_count{kind="refund.create",result="error",step="call"} %d`+"\n", op.Takeovers)
+	failedCalls := op.Takeovers
+	if f.fault.name == hungLookup {
+		failedCalls = 1
+	}
+	count := fmt.Sprintf(`_count{kind="refund.create",result="error",step="call"} %d`+"\n", failedCalls)
 	f.await(count, func() bool {
 		response, err := httpclient.New().Get("http://" + f.metrics + "/metrics")
 		if err != nil {
@@ -240,7 +265,8 @@ func (f *causeFixture) check(op driver.Operation, cause string) {
 	if strings.Contains(log, "confidential") || strings.Contains(log, "amount_too_large") {
 		f.Errorf("the log has details, a result, or the provider's text:\n%s", log)
 	}
-	isUnknownInGo := strings.Contains(f.client, "Go") && cause != "" && f.fault.name != refusedConnection
+	isUnknownInGo := strings.Contains(f.client, "Go") && cause != "" && f.fault.name != refusedConnection &&
+		f.fault.name != hungLookup
 	if isUnknownInGo && !regexp.MustCompile("Execute: .*"+cause).MatchString(log) {
 		f.Errorf("the error of Execute doesn't say %q:\n%s", cause, log)
 	}

@@ -13,11 +13,12 @@ from ._caller import Caller
 from ._clock import Backoff, Stopwatch
 from ._errors import Misconfigured, Problem
 from ._handler import Handler
+from ._lookup import look_up_in_time
 from ._owner import Owner
 from ._session import format_redacted, log
 from ._settings import warn_of_mismatches
 from ._shapes import is_readiness, with_list
-from ._task import Task, look_up, observe
+from ._task import Lookup, Task, observe
 
 DEFAULT_CONCURRENCY = 16
 MAX_CONCURRENCY = 1000  # the concurrent requests that a server accepts from one credential
@@ -170,7 +171,10 @@ class Recovery:
             return
 
     def _reconcile(self, task: Task, several_calls: bool) -> None:
-        lookup = look_up(self._caller, self._handler, task)
+        save = partial(self._save_if_conclusive, task, several_calls)
+        save(look_up_in_time(self._caller, self._handler, task, save))
+
+    def _save_if_conclusive(self, task: Task, several_calls: bool, lookup: Lookup) -> None:
         # If several calls may have been sent, one call's failure doesn't prove that the others failed.
         if lookup.status == "succeeded" or lookup.status == "failed" and not several_calls:
             try:

@@ -16,6 +16,7 @@ from ._clock import Stopwatch
 from ._fork import track_current_thread
 from ._handler import Call
 from ._http import Address
+from ._watchdog import Watchdog
 
 log = logging.getLogger("pawl")
 
@@ -39,6 +40,8 @@ class Session:
         self.server = address.open(self.closing)
         self.worker_loop: asyncio.AbstractEventLoop | None = None
         self.worker_concurrency: int | None = None  # the worker's slots for each kind, once it has started
+        self.watchdog = Watchdog(self.closing, log)
+        self.abandoned_lookups: dict[str, list[str]] = {}  # by kind, the operation of each lookup that still hangs
         self._on_error = on_error
         self._changed = threading.Condition()
         self._jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()

@@ -9,6 +9,7 @@ export const events: typeof import("node:events") = process.getBuiltinModule?.("
 export const fs: typeof import("node:fs") = process.getBuiltinModule?.("node:fs") ?? require("node:fs");
 export const http: typeof import("node:http") = process.getBuiltinModule?.("node:http") ?? require("node:http");
 export const https: typeof import("node:https") = process.getBuiltinModule?.("node:https") ?? require("node:https");
+export const os: typeof import("node:os") = process.getBuiltinModule?.("node:os") ?? require("node:os");
 export const paths: typeof import("node:path") = process.getBuiltinModule?.("node:path") ?? require("node:path");
 export const timers: typeof import("node:timers/promises") =
   process.getBuiltinModule?.("node:timers/promises") ?? require("node:timers/promises");

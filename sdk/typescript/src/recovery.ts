@@ -11,7 +11,7 @@ import type { Operation } from "./result.js";
 import { type Session, waitWithTimeout } from "./session.js";
 import { warnOfMismatches } from "./settings.js";
 import { isReadiness, withList } from "./shapes.js";
-import { lookUp, observe, Task, type TaskBody } from "./task.js";
+import { type Lookup, lookUpInTime, observe, Task, type TaskBody } from "./task.js";
 
 const defaultConcurrency = 16;
 const maxConcurrency = 1000; // the concurrent requests that a server accepts from one credential
@@ -177,10 +177,14 @@ export class Recovery {
   async #reconcile(waiting: EscalatedOperation): Promise<void> {
     const terms = { ...waiting, finish_within_ms: this.#kind.timeoutMs };
     const task = new Task({ operation: waiting.operation, task: terms }, new Stopwatch());
-    const lookup = await lookUp(this.#session, this.#kind, task);
+    const save = (lookup: Lookup) => this.#saveIfConclusive(task, waiting.several_calls, lookup);
+    await save(await lookUpInTime(this.#session, this.#kind, task, save));
+  }
+
+  async #saveIfConclusive(task: Task, severalCalls: boolean, lookup: Lookup): Promise<void> {
     const { status } = lookup.outcome;
     // If several calls may have been sent, one call's failure doesn't prove that the others failed.
-    if (status !== "succeeded" && (status !== "failed" || waiting.several_calls)) return;
+    if (status !== "succeeded" && (status !== "failed" || severalCalls)) return;
     try {
       await observe(this.#session, this.#kind, task, lookup);
     } catch (error) {

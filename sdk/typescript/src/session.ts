@@ -2,9 +2,9 @@
 
 import { events } from "./builtins.js";
 import { Stopwatch, sleep } from "./clock.js";
+import { describeError } from "./describe.js";
 import type { Call } from "./handler.js";
 import type { Address, Server } from "./http.js";
-import { typeName } from "./json.js";
 
 export type Listeners = {
   /** Receives the errors that your functions throw. The log omits their messages, which can contain details. */
@@ -99,13 +99,13 @@ export class Session {
 }
 
 /** Waits for work for at most ms milliseconds. The timeout doesn't cancel the work, and isn't an error. */
-export async function waitWithTimeout(ms: number, work: Promise<unknown>): Promise<void> {
+export async function waitWithTimeout<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined; // aborting a sleep would create two errors, which is slow
-  const timeout = new Promise((resolve) => {
-    timer = setTimeout(resolve, Math.max(ms, 0));
+  const timeout = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), Math.max(ms, 0));
   });
   try {
-    await Promise.race([work, timeout]);
+    return await Promise.race([work, timeout]);
   } finally {
     clearTimeout(timer);
   }
@@ -114,7 +114,7 @@ export async function waitWithTimeout(ms: number, work: Promise<unknown>): Promi
 /** Returns an error's type and stack trace. It omits the message, which can contain an action's details. */
 function formatRedacted(error: unknown): string {
   const { stack, message } = Object(error);
-  if (typeof stack !== "string" || typeof message !== "string" || !stack.includes(message)) return typeName(error);
+  if (typeof stack !== "string" || typeof message !== "string" || !stack.includes(message)) return describeError(error);
   const frames = stack.slice(stack.indexOf(message) + message.length).match(/^ {4}at .*/gm) ?? [];
-  return [typeName(error), ...frames].join("\n");
+  return [describeError(error), ...frames].join("\n");
 }

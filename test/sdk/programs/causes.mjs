@@ -5,10 +5,14 @@ import { NotSent, Pawl } from "pawl-client";
 class HTTPError extends Error {}
 
 const pawl = new Pawl();
-const [provider, timeout] = process.argv.slice(2);
+const [provider, timeout, fault] = process.argv.slice(2);
+const hang = () => new Promise((resolve) => setTimeout(resolve, 3_600_000));
+const hangOnce = ({ attempt }, details) => (attempt === 2 ? hang() : details);
 const refund = pawl.action("refund.create", {
   timeoutMs: timeout * 1000,
+  find: fault === "a hung lookup" ? hangOnce : undefined,
   async perform({ signal }, { order }) {
+    if (fault === "a hung action") await hang();
     const response = await fetch(provider, { method: "POST", body: order, signal }).catch((error) => {
       throw error.cause?.code === "ECONNREFUSED" ? new NotSent("no connection") : error;
     });
@@ -18,4 +22,5 @@ const refund = pawl.action("refund.create", {
 });
 
 await refund.once("17", { order: "confidential" });
+console.error("Execute: returned");
 await pawl.work();

@@ -2,17 +2,26 @@
 
 import json
 import sys
+import threading
 from urllib.error import URLError
 from urllib.request import urlopen
 
 from pawl_client import Call, NotSent, Pawl
 
 pawl = Pawl()
-provider, timeout = sys.argv[1], float(sys.argv[2])
+provider, timeout, fault = sys.argv[1], float(sys.argv[2]), sys.argv[3]
 
 
-@pawl.action("refund.create", timeout=timeout)
+def hang_once(call: Call, order: str) -> object:
+    if call.attempt == 2:
+        threading.Event().wait()
+    return {"order": order}
+
+
+@pawl.action("refund.create", timeout=timeout, find=hang_once if fault == "a hung lookup" else None)
 def refund(call: Call, order: str) -> object:
+    if fault == "a hung action":
+        threading.Event().wait()
     try:
         with urlopen(provider, order.encode(), timeout) as response:
             return json.load(response)["id"]
@@ -23,4 +32,5 @@ def refund(call: Call, order: str) -> object:
 
 
 refund.once("17", {"order": "confidential"})
+print("Execute: returned", file=sys.stderr)
 pawl.work()

@@ -1,6 +1,6 @@
 // Command causes runs one refund, and then recovers it. causes_test.go runs it.
 //
-//	causes gate|client|server PROVIDER TIMEOUT
+//	causes gate|client|server PROVIDER TIMEOUT FAULT
 package main
 
 import (
@@ -37,6 +37,9 @@ func (payments) Timings() timings.Kind {
 }
 
 func (payments) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outcome, error) {
+	if os.Args[4] == "a hung action" {
+		time.Sleep(time.Hour)
+	}
 	request := must.Value(http.NewRequestWithContext(ctx, "POST", os.Args[2], strings.NewReader(c.Intent.Order)))
 	response, err := httpclient.New().Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
@@ -56,8 +59,21 @@ func (payments) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outcome,
 	return pawl.Succeeded(body), nil
 }
 
+// hangingLookup ignores its context in the first lookup.
+type hangingLookup struct{ payments }
+
+func (hangingLookup) Find(_ context.Context, c pawl.Call[refund]) (refund, pawl.Outcome, error) {
+	if c.Attempt == 2 {
+		time.Sleep(time.Hour)
+	}
+	return c.Intent, pawl.Succeeded("re_1"), nil
+}
+
 func main() {
 	ctx, handlers := context.Background(), []pawl.Handler{pawl.Handle(payments{})}
+	if os.Args[4] == "a hung lookup" {
+		handlers[0] = pawl.Handle(hangingLookup{})
+	}
 	request := pawl.Request{Under: pawl.Key("17"), Intent: refund{Order: "confidential"}}
 	switch os.Args[1] {
 	case "gate":

@@ -1,0 +1,94 @@
+"""Functions that hang, or that return something other than data."""
+
+import datetime
+import threading
+from collections.abc import Callable
+from unittest import mock
+
+from pawl_client import Call, Done, Pawl
+from pawl_client._caller import Caller
+from pawl_client._handler import Handler
+from pawl_client._lookup import look_up_in_time
+from pawl_client._task import Task
+from pawl_client.testing import TemporaryServer
+
+from .support import KIND, TIMEOUT, ServerTestCase, once
+
+
+class Query:
+    pass
+
+
+class Signature(dict[str, str]):
+    def __call__(self) -> None:
+        pass
+
+
+def returning(value: object) -> Callable[[Call], object]:
+    return lambda call: value
+
+
+class MisbehaviorTest(ServerTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.release = threading.Event()
+        self.addCleanup(self.release.set)
+
+    def find(self, call: Call, **details: object) -> object:
+        self.release.wait()
+        return {"id": "re_1"}
+
+    def test_late_lookup_fails_and_then_settles(self) -> None:
+        action = self.pawl.action(KIND, find=self.find)(lambda call: 1 / 0)
+        action.once("late", {}, user="alice")
+        failed = threading.Event()
+        with (
+            mock.patch.object(Task, "time_left", return_value=0.01),
+            mock.patch("pawl_client._lookup.log.warning", lambda *_: failed.set()),
+        ):
+            while not self.pawl.recover():  # until the operation is due
+                pass
+        self.assertTrue(failed.is_set())
+        self.release.set()
+        self.assertEqual(action.status("late", user="alice", wait=TIMEOUT).value, {"id": "re_1"})
+
+    def test_hung_lookup_of_escalated_operation_does_not_block_recover(self) -> None:
+        pawl = Pawl()
+        action = pawl.action(KIND, find=self.find)(returning("re_1"))
+        with TemporaryServer(pawl) as server:
+            with server.losing_outcomes():
+                action.once("escalated", {}, user="alice")
+            with mock.patch.object(Task, "time_left", return_value=0.01):
+                pawl.recover()
+            self.release.set()
+            self.assertEqual(action.status("escalated", user="alice", wait=TIMEOUT).status, "done")
+
+    def test_abandoned_threads_are_limited(self) -> None:
+        caller, handler = Caller(self.pawl._session()), Handler(KIND, self.find, self.find, 1, False)
+        saved = threading.Semaphore(0)
+
+        def starts(id: str) -> bool:
+            task = mock.Mock(id=id, details={}, time_left=lambda: 0.001)
+            lookup = look_up_in_time(caller, handler, task, lambda late: saved.release())
+            return "wasn't called" not in lookup.outcome.get("reason", "")
+
+        with mock.patch.multiple("pawl_client._lookup", OVERRUN_GRACE=0, MAX_ABANDONED_PER_KIND=5):
+            self.assertEqual("".join(filter(starts, "aaaabcd")), "aaabc")
+            self.release.set()
+            self.assertTrue(all(saved.acquire(timeout=TIMEOUT) for _ in range(5)))
+            self.assertTrue(starts("a"))
+
+    def test_non_data_warns_once_for_each_kind(self) -> None:
+        rows = [
+            (Query(), ["Query"]),
+            ({"jobs": [Signature(task="send")]}, ["Signature"]),
+            (Done(Signature(task="send")), []),
+            ({"at": datetime.date(2030, 1, 1), "rows": [(1, None)]}, []),
+            (None, []),
+        ]
+        for number, (value, want) in enumerate(rows):
+            action = self.pawl.action(f"test.value{number}")(returning(value))
+            with mock.patch("pawl_client._task.log") as log:
+                self.assertEqual([once(action).status, once(action).status], ["done", "done"])
+            warnings = [call.args for call in log.warning.call_args_list if "isn't data" in call.args[0]]
+            self.assertEqual([args[-1] for args in warnings], want)

@@ -1,0 +1,45 @@
+// Describes what an application's function threw or returned, without any text that can contain details or secrets.
+
+import { os } from "./builtins.js";
+import { typeName } from "./json.js";
+
+const maxCauses = 5;
+
+/** Returns an error's type, and its system error code if it has one. fetch throws TypeError for every failure. */
+export function describeError(error: unknown): string {
+  const code = findSystemCode(error);
+  return code ? `${typeName(error)} (${code})` : typeName(error);
+}
+
+/** Returns the code from the operating system, the resolver, or fetch. Any other code can be a provider's text. */
+function findSystemCode(error: unknown): string | undefined {
+  try {
+    for (let depth = 0, current = error; depth < maxCauses && current; depth++) {
+      const { code, syscall, cause } = Object(current);
+      const isCode = typeof code === "string" && /^[A-Z][A-Z\d_]{1,40}$/.test(code);
+      if (isCode && (code in os.constants.errno || syscall || code.startsWith("UND_ERR_"))) return code;
+      current = cause;
+    }
+  } catch {
+    // A getter that throws must not prevent an outcome from being reported.
+  }
+  return undefined;
+}
+
+/** Returns the type of a part of value that isn't a primitive, a date, an array, or a plain object. It runs no getter. */
+export function findNonData(value: unknown): string | undefined {
+  const parts = new Set([value]);
+  try {
+    for (const part of parts) {
+      if (Object(part) !== part) continue;
+      const tag = Object.prototype.toString.call(part).slice("[object ".length, -1);
+      const prototype = Object.getPrototypeOf(part);
+      const isPlain = !prototype || !Object.getPrototypeOf(prototype); // Object.prototype can be another realm's
+      if (!isPlain && !Array.isArray(part) && tag !== "Date") return prototype.constructor?.name || tag;
+      for (const key of Object.keys(part as object)) parts.add(Object.getOwnPropertyDescriptor(part, key)?.value);
+    }
+  } catch {
+    return "Proxy"; // its traps can throw
+  }
+  return undefined;
+}

@@ -1,0 +1,75 @@
+// Functions that hang, that fail in different ways, or that return something other than data.
+
+const assert = require("node:assert/strict");
+const { randomUUID } = require("node:crypto");
+const { EventEmitter, once } = require("node:events");
+const http = require("node:http");
+const { test } = require("node:test");
+const { runInNewContext } = require("node:vm");
+const { Done } = require("pawl-client");
+const { describeError } = require("../dist/describe.js");
+const { Task } = require("../dist/task.js");
+const { action, alice, listen, setUp, useServer } = require("./support.cjs");
+
+useServer();
+
+for (const isEscalated of [false, true]) {
+  test(`a late lookup fails, and then settles an operation (escalated: ${isEscalated})`, async (t) => {
+    const log = new EventEmitter();
+    const warn = (message) => message.includes("didn't return in time") && log.emit("abandoned");
+    const abandoned = once(log, "abandoned");
+    const { pawl, server } = await setUp(t, {}, { logger: { warn } });
+    const payout = pawl.action("payout", {
+      perform: () => (isEscalated ? "po_1" : Promise.reject(new Error())),
+      find: () => abandoned.then(() => ({ id: "po_1" })),
+    });
+    const run = () => payout.once("17", {}, { user: "alice" });
+    await (isEscalated ? server.losingOutcomes(run) : run());
+    t.mock.method(Task.prototype, "timeLeftMs", () => 10);
+    while ((await pawl.recover()) === 0 && !isEscalated); // until the operation is due
+    assert.deepEqual((await payout.status("17", alice)).value, { id: "po_1" });
+  });
+}
+
+test("a value that isn't data causes one warning", async (t) => {
+  class Observable {}
+  for (const [value, want] of [
+    [new Observable(), ["Observable"]],
+    [{ sent: [Promise.resolve()] }, ["Promise"]],
+    [{ run() {} }, ["Function"]],
+    [(function* () {})(), ["Generator"]],
+    [new Done(new Observable()), []],
+    [runInNewContext("({ rows: [{ at: new Date(), n: 1n }, Object.create(null), null] })"), []],
+    [undefined, []],
+  ]) {
+    const types = [];
+    const warn = (message) => types.push(message.match(/recorded as done.* type (\w+),/)?.[1]);
+    const returning = action(t, () => value, { logger: { warn } });
+    for (const id of [randomUUID(), randomUUID()]) assert.equal((await returning.once(id, {}, alice)).status, "done");
+    assert.deepEqual(types, want);
+  }
+});
+
+test("a request's headers aren't recorded", async (t) => {
+  const { url } = await listen(t, (_, response) => response.end());
+  const options = { headers: { Authorization: "Bearer secret" }, agent: false };
+  const send = () => http.request(url, options, (response) => response.resume()).on("error", () => {});
+  for (const [perform, want] of [
+    [() => send().end(), undefined],
+    [() => new Done(send().end()), undefined],
+    [() => ({ id: 1, request: send().end() }), { id: 1, request: null }],
+    [() => ({ _header: "kept", headers: { a: 1 } }), { _header: "kept", headers: { a: 1 } }],
+  ]) {
+    const result = await action(t, perform, { logger: { warn() {} } }).once(randomUUID(), {}, alice);
+    assert.deepEqual([result.status, result.value], ["done", want]);
+  }
+});
+
+test("an error is described by its type and its system code", async (t) => {
+  const { url } = await listen(t, (_, response) => response.destroy());
+  assert.equal(await fetch(url).catch(describeError), "TypeError (UND_ERR_SOCKET)");
+  const refused = new TypeError("secret", { cause: { code: "ECONNREFUSED" } });
+  assert.equal(describeError(refused), "TypeError (ECONNREFUSED)");
+  assert.equal(describeError(new TypeError("secret")), "TypeError");
+  assert.equal(describeError(Object.assign(new Error("secret"), { code: "EXPIRED_CARD" })), "Error");
+});
