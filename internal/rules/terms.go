@@ -8,7 +8,7 @@ import (
 
 // This file defines the conditions (terms) for admission: the insert that creates an operation and consumes its grant
 // or idempotency key. Stores check them atomically with the insert, and View.Explain uses them to explain a rejection.
-// PostgreSQL checks the same conditions in pgstore/sql/admit_*.sql.
+// PostgreSQL checks the same conditions in pgstore/sql/admit.sql.
 //
 // storetest/mutants_test.go plants bugs in a copy of this file, so the file must not depend on the rest of the package.
 
