@@ -17,7 +17,8 @@ function findSystemCode(error: unknown): string | undefined {
     for (let depth = 0, current = error; depth < maxCauses && current; depth++) {
       const { code, syscall, cause } = Object(current);
       const isCode = typeof code === "string" && /^[A-Z][A-Z\d_]{1,40}$/.test(code);
-      if (isCode && (code in os.constants.errno || syscall || code.startsWith("UND_ERR_"))) return code;
+      const isFromFetch = depth === 1 && typeName(error) === "TypeError"; // such as a TLS or socket error
+      if (isCode && (code in os.constants.errno || syscall || isFromFetch)) return code;
       current = cause;
     }
   } catch {

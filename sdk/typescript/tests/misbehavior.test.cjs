@@ -68,6 +68,7 @@ test("a request's headers aren't recorded", async (t) => {
 test("an error is described by its type and its system code", async (t) => {
   const { url } = await listen(t, (_, response) => response.destroy());
   assert.equal(await fetch(url).catch(describeError), "TypeError (UND_ERR_SOCKET)");
+  assert.match(await fetch(url.replace("http", "https")).catch(describeError), /^TypeError \(\w+\)$/);
   const refused = new TypeError("secret", { cause: { code: "ECONNREFUSED" } });
   assert.equal(describeError(refused), "TypeError (ECONNREFUSED)");
   assert.equal(describeError(new TypeError("secret")), "TypeError");
