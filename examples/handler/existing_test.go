@@ -25,7 +25,7 @@ type OldShop struct {
 	provider payments.Client
 }
 
-func (s OldShop) Refund(ctx context.Context, order, amount string) error {
+func (s OldShop) RefundOrder(ctx context.Context, order, amount string) error {
 	refund, err := s.provider.CreateRefund(ctx, rand.Text(), order, amount)
 	if err != nil {
 		return err
@@ -40,17 +40,22 @@ type Shop struct {
 	gate *pawl.Gate
 }
 
-func (s Shop) Refund(ctx context.Context, id, order, amount string) error {
+func (s Shop) RefundOrder(ctx context.Context, id, order, amount string) error {
 	// Commit the row first. A retry gets the existing one.
-	var saved Refund
+	var saved Refund // the details: Order and Amount
+	var status string
 	err := s.db.QueryRowContext(ctx, `INSERT INTO refunds VALUES (?, ?, ?, 'open')
-		ON CONFLICT (id) DO UPDATE SET id = excluded.id RETURNING order_id, amount`,
-		id, order, amount).Scan(&saved.Order, &saved.Amount)
-	if err != nil {
+		ON CONFLICT (id) DO UPDATE SET id = excluded.id RETURNING order_id, amount, status`,
+		id, order, amount).Scan(&saved.Order, &saved.Amount, &status)
+	switch {
+	case err != nil:
 		return err
-	}
-	if saved != (Refund{Order: order, Amount: amount}) {
+	case saved != (Refund{Order: order, Amount: amount}):
 		return errors.New("this form was already submitted with other values")
+	case status == "succeeded":
+		return nil
+	case status == "failed":
+		return pawl.ErrFailed
 	}
 
 	shop := pawl.Caller{Principal: "shop"} // the same for all users
@@ -80,7 +85,7 @@ func (s Shop) FinishOpenRefunds(ctx context.Context) error {
 	}
 	errs := []error{rows.Err()}
 	for id, refund := range open {
-		errs = append(errs, s.Refund(ctx, id, refund.Order, refund.Amount))
+		errs = append(errs, s.RefundOrder(ctx, id, refund.Order, refund.Amount))
 	}
 	return errors.Join(errs...)
 }
@@ -107,7 +112,7 @@ func TestOldShopPaysADoubleClickTwice(t *testing.T) {
 	p, url := newProvider(t, "succeeded", "succeeded")
 	shop := OldShop{db: newShopDatabase(t), provider: payments.Client{URL: url}}
 	for range 2 {
-		must.Succeed(t, shop.Refund(t.Context(), "17", "20.00"))
+		must.Succeed(t, shop.RefundOrder(t.Context(), "17", "20.00"))
 	}
 	wantRefunds(t, shop.db, p, 2)
 }
@@ -118,18 +123,18 @@ func TestShopBooksWhatTheProviderPaid(t *testing.T) {
 		gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: payments.Client{URL: url}}))
 		ctx, shop := t.Context(), Shop{db: newShopDatabase(t), gate: gate.Gate}
 		for _, form := range []string{"form-1", "form-1", "form-2"} { // a double click, and an equal partial refund
-			if err := shop.Refund(ctx, form, "17", "20.00"); !errors.Is(err, want) {
+			if err := shop.RefundOrder(ctx, form, "17", "20.00"); !errors.Is(err, want) {
 				t.Errorf("%s returns %v, want %v", form, err, want)
 			}
 		}
-		if err := shop.Refund(ctx, "declined", "17", "0.00"); !errors.Is(err, pawl.ErrFailed) {
+		if err := shop.RefundOrder(ctx, "declined", "17", "0.00"); !errors.Is(err, pawl.ErrFailed) {
 			t.Errorf("a declined refund returns %v", err)
 		}
 
 		// One process has crashed before it called Pawl, and another before it committed the outcome.
 		must.Value(shop.db.Exec("INSERT INTO refunds VALUES ('form-3', '17', '5.00', 'open')"))
 		must.Value(shop.db.Exec("UPDATE refunds SET status = 'open' WHERE id = 'form-2'"))
-		if err := shop.Refund(ctx, "form-3", "17", "50.00"); err == nil || errors.Is(err, pawl.ErrPending) {
+		if err := shop.RefundOrder(ctx, "form-3", "17", "50.00"); err == nil || errors.Is(err, pawl.ErrPending) {
 			t.Errorf("a form with another amount returns %v", err)
 		}
 		if err := shop.FinishOpenRefunds(ctx); !errors.Is(err, want) {
