@@ -30,7 +30,7 @@ const (
 // A StartRule reports whether an approved request starts at once.
 type StartRule func(*driver.Request) bool
 
-// SetStartRule sets which of a kind's approved requests start at once, for g and the gates that are joined to it. If
+// SetStartRule sets which of a kind's approved requests start at once, for g and its gate for tasks. If
 // rule is nil, none do.
 func (g *Gate) SetStartRule(kind string, rule StartRule) {
 	all := &g.waiters
