@@ -67,6 +67,10 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	const short = 15 * time.Minute
+	day := 150 * time.Minute // longer than any rule's range; a whole day takes minutes with the race detector
+	if needtest.Long() {
+		day = 24 * time.Hour
+	}
 	paid := []int{200}
 	everyTenth := func(status int) []int { return []int{status, 200, 200, 200, 200, 200, 200, 200, 200, 200} }
 	for name, in := range map[string]incident{
@@ -78,7 +82,7 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 		"failing purges":       {lasts: time.Hour + short, statuses: paid, purgesFail: true, alert: "PawlPurgeLags"},
 		"a lost store":         {lasts: short, statuses: paid, storeIsLost: true, alert: "PawlStoreUnreachable"},
 		"no server":            {lasts: short, statuses: paid, serverIsDown: true, alert: "PawlNoMetrics"},
-		"a healthy day":        {lasts: 24 * time.Hour, statuses: everyTenth(402)},
+		"a healthy day":        {lasts: day, statuses: everyTenth(402)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := in.configure(t)
