@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -68,7 +67,7 @@ type simulation struct {
 func playHistory(t *testing.T, seed uint64, issuer *issuer) *simulation {
 	w := &simulation{
 		history: &history{},
-		rng:     &random{source: rand.New(rand.NewPCG(seed, 0))},
+		rng:     newRandom(seed),
 		issuer:  issuer,
 		byID:    map[driver.OperationID]*order{},
 	}
@@ -96,7 +95,7 @@ func (w *simulation) setUp() {
 	w.timings = w.store.Identity().Timings
 	time.Sleep(2 * w.timings.IssueSkew) // a new store rejects signed grants that could be older than itself
 	w.start = time.Now()
-	w.scenario = chooseScenario(w.rng)
+	w.scenario = chooseScenario(w.rng) // the first choices, so that a search can predict them from the seed
 	w.logf(allOrders, "scenario %+v", w.scenario)
 }
 

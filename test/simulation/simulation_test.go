@@ -99,19 +99,23 @@ func TestPlantedBugsAreDetected(t *testing.T) {
 	if !*planted {
 		t.Skip("this needs a build with the planted bugs; run make simulation")
 	}
-	const maxSeeds = 20_000
+	const maxHistories = 20_000
 	for _, bug := range PlantedBugs() {
 		t.Run(bug.Name, func(t *testing.T) {
 			t.Setenv(BugVariable, bug.Name)
 			simulate := newSimulator(t)
 			isExpected := func(e event) bool { return strings.Contains(e.String(), bug.DetectedAs) }
-			for i := range uint64(maxSeeds) {
-				if slices.ContainsFunc(simulate(*firstSeed+i).violations, isExpected) {
-					t.Logf("%d seeds until %q", i+1, bug.DetectedAs)
+			for seed, played := *firstSeed, 0; played < maxHistories; seed++ {
+				if bug.NeedsTool && !chooseScenario(newRandom(seed)).uses(viaTool) {
+					continue
+				}
+				played++
+				if slices.ContainsFunc(simulate(seed).violations, isExpected) {
+					t.Logf("%d histories until %q, with seed %d", played, bug.DetectedAs, seed)
 					return
 				}
 			}
-			t.Errorf("none of %d histories reports %q", maxSeeds, bug.DetectedAs)
+			t.Errorf("none of %d histories reports %q", maxHistories, bug.DetectedAs)
 		})
 	}
 }
