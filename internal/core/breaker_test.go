@@ -60,3 +60,20 @@ func TestBreakerSparesTenantsAndBoundsItsMemory(t *testing.T) { // [G9]
 		t.Errorf("the breaker keeps %d actions and %d tenants", len(b.suspects), len(b.tenants))
 	}
 }
+
+func TestBreakerForgetsTheTenantsOfAnEarlierOutage(t *testing.T) { // [G9]
+	for _, fromCall := range []bool{true, false} {
+		b, now := &breaker{threshold: 2}, time.Now()
+		earlier := newAction("recovered", now)
+		b.recordFailure(earlier, now)
+		b.recordAnswer(earlier.ID, fromCall)
+		for range b.threshold {
+			b.recordFailure(newAction("broken", now), now)
+		}
+		for tenant, want := range map[string]bool{"broken": true, "recovered": false, "healthy": false} {
+			if got := b.mustWait(newAction(tenant, now), now); got != want {
+				t.Errorf("answer from a call = %v: the %s tenant must wait = %v", fromCall, tenant, got)
+			}
+		}
+	}
+}

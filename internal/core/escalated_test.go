@@ -1,0 +1,49 @@
+package core_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/timings"
+)
+
+func TestRateLimitEndsARoundOfLookups(t *testing.T) {
+	scenario(t, func(f *fixture) {
+		w := f.serveTasks(timings.Kind{})
+		for _, key := range []string{"a", "b", "c"} {
+			must.Value(w.gate.EscalateTask(w.Context(), w.admit(key, "").Token, "no response"))
+		}
+		lookups, isLimited := 0, true
+		handler := core.Handler{
+			Kind:    "credit.create",
+			Perform: func(context.Context, core.Call) (rules.Outcome, error) { return rules.Outcome{}, nil },
+			Find: func(context.Context, core.Call) (driver.Intent, rules.Outcome, error) {
+				lookups++
+				return driver.Intent{}, rules.Outcome{PausesKind: isLimited}, nil
+			},
+		}
+		config := core.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
+		gate := must.Value(core.New(w.Context(), w.store, config, []core.Handler{handler}))
+		defer gate.Close()
+		playRound := func() int {
+			lookups = 0
+			time.Sleep(core.LookupInterval)
+			w.must(gate.Recover(w.Context()))
+			return lookups
+		}
+
+		if n := playRound(); n != 1 {
+			w.Errorf("a round makes %d lookups during a rate limit, want 1", n)
+		}
+		isLimited = false
+		if n := playRound(); n != 3 {
+			w.Errorf("the next round makes %d lookups, want 3", n)
+		}
+	})
+}
