@@ -153,3 +153,38 @@ func TestPauseAfterDoesNotDelayAnEscalation(t *testing.T) { // [G5]
 		})
 	}
 }
+
+// While it is slow, a lateWriteStore reports each change as timed out, and keeps it for the test to deliver later.
+type lateWriteStore struct {
+	driver.Store
+	isSlow bool
+	late   driver.Decision
+}
+
+func (s *lateWriteStore) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
+	if !s.isSlow {
+		return s.Store.Change(ctx, id, decide)
+	}
+	s.late = decide
+	return driver.Errorf(driver.ErrNotConfirmed, "timeout")
+}
+
+func TestDelayedHoldLeavesTheNextOwnerItsLease(t *testing.T) { // [G9]
+	scenario(t, func(f *fixture) {
+		other := f.serveTasks(timings.Kind{})
+		store := &lateWriteStore{Store: f.store}
+		f.store = store
+		w := f.serveTasks(timings.Kind{PauseAfter: 1})
+		failed := w.admit("failed", "")
+		w.report(failed, rules.Outcome{})
+		other.observeSuccess(failed) // so that only the held action is left to recover
+		store.isSlow = true
+		held := w.admit("held", "")
+
+		task := other.recoverAfter(time.Minute)[0]
+		w.must(store.Store.Change(w.Context(), held.Operation.ID, store.late))
+		if _, err := other.gate.StartTask(w.Context(), task.Token); err != nil {
+			w.Errorf("the next owner gets no permit: %v", err)
+		}
+	})
+}
