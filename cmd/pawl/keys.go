@@ -7,6 +7,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/text/readable"
 	"github.com/pawl-go/pawl/jwtgrant"
 )
 
@@ -34,7 +35,7 @@ func (c *keysCommand) Run() error {
 		err = keys.Withdraw(c.ID)
 		if errors.Is(err, driver.ErrNotFound) {
 			err = driver.Errorf(driver.ErrNotFound,
-				"%s has no key %q; pawl keys list %s shows its keys", c.File, c.ID, c.File)
+				"%s has no key %q; pawl keys list %s shows its keys", c.File, c.ID, readable.QuoteWord(c.File))
 		}
 	case "public":
 		set, err := keys.PublicSet()

@@ -58,5 +58,8 @@ func (f backendFlags) explainMissingRule(err error, kind string) error {
 	if !f.usesDevStore() {
 		store = storeurl.WithoutPasswords(cmp.Or(f.Store, os.Getenv("PAWL_STORE")))
 	}
+	if readable.QuoteWord(store) != store { // in YAML, " #" would start a comment, and ": " a mapping
+		store = "'" + strings.ReplaceAll(store, "'", "''") + "'"
+	}
 	return fmt.Errorf(steps, err, store, kind)
 }
