@@ -28,6 +28,14 @@ jobs:
           go-version: ${{ matrix.go }}
           cache-dependency-path: "**/go.sum"
       - run: ${{ matrix.command }}
+      - name: The README's command deploys once
+        if: ${{ !cancelled() && runner.os == 'macOS' }}
+        shell: zsh -e {0}
+        run: |
+          for attempt in 1 2; do
+            go run ./cmd/pawl run --dev --kind deploy --key release-1.4 --details '{"to": "staging"}' --for ci -- echo deploying
+          done > "$RUNNER_TEMP/output"
+          test "$(cat "$RUNNER_TEMP/output")" = deploying
 
   # Together, these are the Makefile's STAGES.
   rest:
