@@ -8,5 +8,6 @@ import (
 
 func TestMain(m *testing.M) {
 	needtest.SampleHistories()
+	needtest.IsolateEnvironment()
 	m.Run()
 }

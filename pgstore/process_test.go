@@ -20,7 +20,7 @@ import (
 // TestCase_CA1_TwoProcesses lets two processes use 200 grants at the same time, each with 25 callers for each
 // grant. Each grant is used once [A1, A2].
 func TestCase_CA1_TwoProcesses(t *testing.T) {
-	const variable, grants = "PAWL_PGSTORE_RACE", 200
+	const variable, grants = "PAWL_TEST_RACE", 200
 	requests := func(s *Store) (all []driver.NewOperation) {
 		for i := range grants {
 			n := keyedOp(s)

@@ -20,6 +20,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -246,6 +247,7 @@ func TestRoutesMatchOpenAPIDocument(t *testing.T) {
 
 // TestMain also reports documented responses that no test has produced.
 func TestMain(m *testing.M) {
+	needtest.IsolateEnvironment()
 	code := m.Run()
 	ranAllTests := !slices.ContainsFunc(os.Args, regexp.MustCompile(`^-test\.(run=|skip=.|fuzz)`).MatchString)
 	if code == 0 && ranAllTests {

@@ -453,14 +453,14 @@ func (hangingStore) AnswerNotice(_ context.Context, _ driver.Notice, problem str
 
 // TestSender_Killed kills a sender's process after the receiver accepted a webhook, and before the store knows that.
 func TestSender_Killed(t *testing.T) {
-	if path := os.Getenv("PAWL_WEBHOOK_STORE"); path != "" { // this is the other process
-		sender(t, hangingStore{openSQLite(t, path)}, os.Getenv("PAWL_WEBHOOK_URL")).Run(t.Context())
+	if path := os.Getenv("PAWL_TEST_STORE"); path != "" { // this is the other process
+		sender(t, hangingStore{openSQLite(t, path)}, os.Getenv("PAWL_TEST_URL")).Run(t.Context())
 	}
 	path, r := filepath.Join(t.TempDir(), "pawl.db"), newReceiver(t)
 	s := openSQLite(t, path)
 	id := "waiting_" + createOperation(t, s, driver.NeedsReconciliation, 0)
 	other := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSender_Killed$")
-	other.Env = append(os.Environ(), "PAWL_WEBHOOK_STORE="+path, "PAWL_WEBHOOK_URL="+r.URL)
+	other.Env = append(os.Environ(), "PAWL_TEST_STORE="+path, "PAWL_TEST_URL="+r.URL)
 	out, err := other.StdoutPipe()
 	if err == nil {
 		err = other.Start()

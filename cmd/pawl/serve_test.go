@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"math/big"
 	"net"
 	"net/http"
@@ -38,7 +39,7 @@ type deployment struct {
 	variables     []string // added to the environment of each process
 	serverProgram string   // the server's binary, if it isn't this version
 	*exec.Cmd
-	log *bufio.Scanner
+	log <-chan string
 	url string
 }
 
@@ -108,18 +109,36 @@ func (d *deployment) start() {
 	if err := d.Start(); err != nil {
 		d.Fatal(err)
 	}
+	d.log = readLines(d.T, log)
 	d.Cleanup(func() { _ = d.Process.Kill(); _ = d.Wait() }) // before its directory is deleted
-	d.log = bufio.NewScanner(log)
 	d.url = d.awaitLog("pawl: ready")["url"].(string)
+}
+
+// readLines reads a server's log until it ends, because a full pipe would block the server. If a test leaves many lines
+// unread, the later ones are dropped.
+func readLines(t *testing.T, log io.Reader) <-chan string {
+	lines := make(chan string, 10_000)
+	var reading sync.WaitGroup
+	t.Cleanup(reading.Wait)
+	reading.Go(func() {
+		defer close(lines)
+		for scanner := bufio.NewScanner(log); scanner.Scan(); {
+			select {
+			case lines <- scanner.Text():
+			default:
+			}
+		}
+	})
+	return lines
 }
 
 // awaitLog waits for a message, and returns its line.
 func (d *deployment) awaitLog(message string) map[string]any {
 	d.Helper()
-	for d.log.Scan() {
+	for text := range d.log {
 		var line map[string]any
-		if err := json.Unmarshal(d.log.Bytes(), &line); err != nil {
-			d.Fatalf("the log has a line that isn't JSON: %s", d.log.Text())
+		if err := json.Unmarshal([]byte(text), &line); err != nil {
+			d.Fatalf("the log has a line that isn't JSON: %s", text)
 		}
 		if strings.HasPrefix(line["msg"].(string), message) {
 			return line

@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+	needtest.IsolateEnvironment()
 	m.Run()
 }
 

@@ -6,7 +6,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
+
+func TestMain(m *testing.M) {
+	needtest.IsolateEnvironment()
+	m.Run()
+}
 
 // test/packages builds and installs the packages.
 

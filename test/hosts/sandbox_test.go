@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 		}
 		return dir
 	})
+	needtest.IsolateEnvironment()
 	m.Run()
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 		(&goProgram{}).run()
 		return
 	}
+	needtest.IsolateEnvironment()
 	m.Run()
 }
 

@@ -36,6 +36,7 @@ const (
 func TestMain(m *testing.M) {
 	var j job
 	if json.Unmarshal([]byte(os.Getenv(jobVariable)), &j) != nil {
+		needtest.IsolateEnvironment()
 		os.Exit(m.Run())
 	}
 	err := j.work(context.Background())

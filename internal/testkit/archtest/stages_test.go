@@ -54,3 +54,26 @@ func TestEveryTestThatBuildsAProgramDependsOnItsSource(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise, a test can write to the store that the user's PAWL_STORE names.
+func TestEveryPackageThatUsesTheEnvironmentIsolatesItsTests(t *testing.T) {
+	// Child processes inherit the environment, and the PostgreSQL driver reads it.
+	uses := regexp.MustCompile(`"os/exec"|\bos\.Environ\(|` +
+		`/(testscript|pgstore|storeurl|testkit/(pg|mongo|serve|released|agent|engine)test)"`)
+	isolates := regexp.MustCompile(`\b(IsolateEnvironment\(|needtest\.Isolated\{|pgtest\.Main\()`)
+	usedIn, isIsolated := map[string]bool{}, map[string]bool{}
+	for _, f := range load(t, os.DirFS(repositoryRoot)) {
+		if f.ast == nil || f.dir() == "internal/testkit/archtest" { // this module runs only git and go
+			continue
+		}
+		usedIn[f.dir()] = usedIn[f.dir()] || uses.MatchString(f.text)
+		if strings.HasSuffix(f.path, "_test.go") {
+			isIsolated[f.dir()] = isIsolated[f.dir()] || isolates.MatchString(f.text)
+		}
+	}
+	for dir, ok := range isIsolated {
+		if usedIn[dir] && !ok {
+			t.Errorf("%s needs a TestMain that calls needtest.IsolateEnvironment", dir)
+		}
+	}
+}

@@ -81,3 +81,25 @@ func TestProgram(t *testing.T) { DependOnSource(t) }
 		t.Error("after a change, the pass is still cached")
 	}
 }
+
+func TestIsolateEnvironmentKeepsOnlyTheVariablesOfTests(t *testing.T) {
+	want := map[string]string{
+		"PAWL_STORE": "", "PAWL_TOKEN_FILE": "", "PAWL_A_FUTURE_KEY": "", "PGHOST": "", "XDG_DATA_HOME": "",
+		"OTEL_EXPORTER_OTLP_ENDPOINT": "", "PAWL_BASE": "set", "PAWL_ROWS": "set", "PAWL_TEST_KIND": "set",
+		"https_proxy": "set", "no_proxy": "127.0.0.1,localhost,::1,set",
+	}
+	for name := range want {
+		t.Setenv(name, "set")
+	}
+	IsolateEnvironment()
+	for name, value := range want {
+		if got := os.Getenv(name); got != value {
+			t.Errorf("%s is %q, want %q", name, got, value)
+		}
+	}
+}
+
+func TestMain(m *testing.M) {
+	IsolateEnvironment()
+	m.Run()
+}

@@ -6,7 +6,13 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
+
+func TestMain(m *testing.M) {
+	needtest.IsolateEnvironment()
+	m.Run()
+}
 
 // Only make long runs the planted bugs, so this test reports a patch that a change has outdated.
 func TestPlantedBugPatchesApply(t *testing.T) {
