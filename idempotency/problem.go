@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 )
 
 // replayOrReject responds when the handler didn't run, or its transaction failed. op and err are the gate's result. It
@@ -40,6 +41,8 @@ func (m *middleware) replayOrReject(w http.ResponseWriter, r *request, op driver
 func (m *middleware) pendingProblem(r *request, op driver.Operation) *Problem {
 	switch abandoned, err := m.gate.IsAbandoned(r.http.Context(), op.ID); {
 	case err != nil:
+		failure := core.Event{Type: core.EventRepeat, Operation: op.ID, Kind: op.Intent.Kind, Err: err}
+		core.Log(r.http.Context(), m.gate.Logger(), failure)
 		return problemOf(err)
 	case abandoned:
 		return unknownOutcomeProblem(op.ID)

@@ -20,6 +20,16 @@ func TimeLeft(ctx context.Context) (time.Duration, bool) {
 	return time.Until(deadline), ok
 }
 
+// Err is like ctx.Err, but also returns context.DeadlineExceeded if the deadline has passed and the context's timer
+// hasn't fired yet. A connection with the same deadline can fail first, so use Err to interpret a call's result.
+func Err(ctx context.Context) error {
+	err := ctx.Err()
+	if left, hasDeadline := TimeLeft(ctx); err == nil && hasDeadline && left <= 0 {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
 // SleepUnless is like [Sleep], but also returns false if stop is closed or delivers a value first. stop may be nil.
 func SleepUnless(ctx context.Context, stop <-chan struct{}, d time.Duration) bool {
 	select {
