@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -64,14 +65,21 @@ func TestUndecidedPrecheckIsRetryable(t *testing.T) { // [A16]
 			<-ctx.Done()
 			return errors.New("the query was interrupted")
 		},
+		"a socket with the gate's deadline": func(ctx context.Context) error {
+			timingstest.SleepUntilDeadline(ctx)
+			return errors.New("the query was interrupted")
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
 			gate, err := pawl.New(t.Context(), newFaultyStore(t), config, pawl.Handle(scriptedPrecheck{check: check}))
 			must.Succeed(t, err)
-			op, err := gate.Execute(t.Context(), pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: usd("5.00")})
-			if !errors.Is(err, pawl.ErrNotConfirmed) || op.ID != "" {
-				t.Errorf("%s: got %+v, %v", name, op, err)
+			request := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: usd("5.00")}
+			for range timingstest.DeadlineRaces {
+				op, err := gate.Execute(t.Context(), request)
+				if !errors.Is(err, pawl.ErrNotConfirmed) || op.ID != "" {
+					t.Errorf("%s: got %+v, %v", name, op, err)
+				}
 			}
 			must.Succeed(t, gate.Close())
 		})

@@ -31,6 +31,7 @@ import (
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -84,6 +85,9 @@ type Hooks struct {
 // retries get 500 once the operation's lease has ended. The handler keeps running if the client disconnects. If the
 // response was larger than 64 KiB, timed out while streaming, or was erased, a retry gets 410.
 //
+// If the handler returns without a response after its context's deadline, the outcome is unknown, as after a panic.
+// Before that deadline, a missing response means 200.
+//
 // New panics if gate or caller is nil, or if an option is invalid.
 func New(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Options) func(http.Handler) http.Handler {
 	m := newMiddleware(gate, caller, o)
@@ -94,6 +98,12 @@ func New(gate *pawl.Gate, caller func(*http.Request) pawl.Caller, o *Options) fu
 			r.runHandler(ctx, w, c, nil)
 			var out rules.Outcome
 			out, problem = r.outcome(ctx)
+			isStored := out.Type == rules.OutcomeSucceeded
+			if isStored && r.response.status >= http.StatusInternalServerError && wait.Err(ctx) != nil {
+				m.gate.Logger().WarnContext(ctx, "pawl: an HTTP handler responded with an error after its timeout, "+
+					"and retries get that error; check whether its action happened, and raise Options.Timeout",
+					"operation", r.state.id.String(), "status", r.response.status)
+			}
 			return out
 		}
 		op, err := m.executeWithFallback(r, func() (driver.Operation, error) {
@@ -122,7 +132,7 @@ func (r *request) outcome(ctx context.Context) (rules.Outcome, *Problem) {
 		r.response.finishRecording()
 		reason := fmt.Sprintf("the handler did nothing, and responded with %d", r.response.status)
 		return notSentOutcome(reason, httpclient.RetryAfter(r.response.headerAtStatus)), nil
-	case noResponse && ctx.Err() != nil:
+	case noResponse && wait.Err(ctx) != nil:
 		// Handlers often treat a done context as a disconnected client, and return without a response. This client is
 		// still waiting, and would mistake the implicit 200 for a success.
 		return rules.Outcome{Reason: "the handler's context ended, and it wrote no response"},
@@ -328,6 +338,8 @@ func (r *request) runHandler(ctx context.Context, w http.ResponseWriter, c core.
 	r.inner = r.withBody(context.WithValue(ctx, handlerStateKey{}, r.state))
 	r.response = newRecorder(ctx, w, tx != nil)
 	r.returned = false
+	statusBefore := routerStatusOf(w)
 	r.next.ServeHTTP(r.response, r.inner)
 	r.returned = true
+	r.response.adoptRouterError(statusBefore)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // maxBufferedBody limits the response body that is buffered until a transaction commits.
@@ -152,7 +153,7 @@ func (r *recorder) outcome() rules.Outcome {
 	}
 	r.finishRecording()
 	out.Result = r.encode()
-	cutShort := r.streaming && r.ctx.Err() != nil
+	cutShort := r.streaming && wait.Err(r.ctx) != nil
 	if r.truncated || cutShort || len(out.Result) > rules.MaxResult {
 		out.Result = r.statusLine()
 	}
@@ -165,6 +166,27 @@ func (r *recorder) outcome() rules.Outcome {
 func isEchoWriter(w http.ResponseWriter) bool {
 	t := reflect.TypeOf(w)
 	return t.Kind() == reflect.Pointer && strings.HasPrefix(t.Elem().PkgPath(), "github.com/labstack/echo")
+}
+
+// routerStatusOf returns the status in a router's writer, such as gin's, or 0 if w doesn't report one.
+func routerStatusOf(w http.ResponseWriter) int {
+	if router, ok := w.(interface{ Status() int }); ok {
+		return router.Status()
+	}
+	return 0
+}
+
+// adoptRouterError records an error status that bypassed the recorder, because an adapter let the handler keep the
+// router's writer. The error would otherwise be replayed as 200. statusBefore is the router's own default.
+func (r *recorder) adoptRouterError(statusBefore int) {
+	// After the deadline, the status can be that of outer timeout middleware, so the outcome stays unknown.
+	if r.status != 0 || wait.Err(r.ctx) != nil {
+		return
+	}
+	if status := routerStatusOf(r.client); status >= http.StatusBadRequest && status != statusBefore {
+		r.header = r.client.Header().Clone() // otherwise, send would remove the handler's fields
+		r.WriteHeader(status)
+	}
 }
 
 // send writes the buffered response to the client, or only the trailers if the rest was streamed.

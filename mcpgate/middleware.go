@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/toolcall"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // middleware adapts the MCP SDK's types to a toolcall.Holder, which requests approval and runs the approved calls.
@@ -229,9 +230,9 @@ func (m *middleware) runHandler(ctx context.Context, method string, r mcp.Reques
 	result, err := m.next(ctx, method, r)
 	toolResult, _ := result.(*mcp.CallToolResult)
 	switch rpcErr, ok := errors.AsType[*jsonrpc.Error](err); {
-	case ctx.Err() != nil && (err != nil || toolResult != nil && toolResult.IsError):
+	case wait.Err(ctx) != nil && (err != nil || toolResult != nil && toolResult.IsError):
 		// An interrupted tool's error doesn't prove that nothing happened, so treat it as a lost response.
-		return nil, ctx.Err()
+		return nil, wait.Err(ctx)
 	case ok:
 		return nil, &toolcall.Error{Code: rpcErr.Code, Message: rpcErr.Message, Data: jsontext.Value(rpcErr.Data)}
 	case err != nil:

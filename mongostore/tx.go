@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const errTxEnded = outageError("the function ended the transaction; return an error instead, or nil to commit")
@@ -201,7 +202,7 @@ func (t *transaction) run(ctx context.Context, do func(context.Context, *transac
 // or ran out of time.
 func (t *transaction) commit(ctx context.Context, failed error) error {
 	switch {
-	case ctx.Err() != nil, mongo.IsTimeout(failed) && errors.As(failed, new(mongo.ServerError)):
+	case wait.Err(ctx) != nil, mongo.IsTimeout(failed) && errors.As(failed, new(mongo.ServerError)):
 		return outageError("the transaction took longer than the caller or AdmissionBound allows, " +
 			"and was rolled back; retry the request")
 	case isConflict(failed):

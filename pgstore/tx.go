@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 var _ driver.TxPerformer[pgx.Tx] = (*Store)(nil)
@@ -184,11 +185,11 @@ func (t *userTx) run(
 	tx.Conn().PgConn().CustomData()[userTxKey] = t
 	last, err := do(limited, tx)
 	if err == nil {
-		err = limited.Err() // too late to commit
+		err = wait.Err(limited) // too late to commit
 	}
 	server, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
-	case err != nil && limited.Err() != nil:
+	case err != nil && wait.Err(limited) != nil:
 		const text = "the transaction took longer than the caller, AdmissionBound, or transaction_timeout allows, " +
 			"and was rolled back; "
 		return &driver.Error{Class: outageClass, Text: text + "retry the request", Cause: err}

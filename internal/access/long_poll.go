@@ -8,6 +8,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // WaitOptions specifies how long a long-polling call waits. The zero value doesn't wait.
@@ -87,7 +88,7 @@ func awaitResult[T any](
 	for pending && waiter.Sleep(waitCtx, opts.Stop, seen) {
 		latest, err := read(waitCtx)
 		switch {
-		case err != nil && waitCtx.Err() != nil: // the end of the wait interrupted the read
+		case err != nil && wait.Err(waitCtx) != nil: // the end of the wait interrupted the read
 			return result, nil
 		case err != nil:
 			return latest, err

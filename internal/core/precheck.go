@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // runPrechecks calls the handler's Check and Precheck, which can reject the request before its grant is used.
@@ -26,7 +27,7 @@ func runPrechecks(ctx context.Context, h *handler, t *rules.Target, precheckStat
 	decided := false // stays false after a panic
 	err := runHandlerFunc(ctx, h.timings.FindTimeout, func(ctx context.Context) error {
 		err := h.Precheck(ctx, c)
-		decided = ctx.Err() == nil && !isInterruption(err)
+		decided = wait.Err(ctx) == nil && !isInterruption(err)
 		return err
 	})
 	switch {

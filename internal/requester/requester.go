@@ -111,7 +111,7 @@ func (r Request) awaitWorker(ctx context.Context, s state) state {
 	for backoff.Sleep(ctx, nil) {
 		latest := r.read(ctx)
 		isOpen := latest.op.ID == "" && errors.Is(latest.err, driver.ErrPending)
-		if !isOpen && !rules.IsTemporary(latest.err) && ctx.Err() == nil {
+		if !isOpen && !rules.IsTemporary(latest.err) && wait.Err(ctx) == nil {
 			latest.err = rules.KeepUncertain(latest.err) // [C2]
 			return latest
 		}

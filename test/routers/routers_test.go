@@ -76,8 +76,10 @@ func forGin(router *gin.Engine, once func(http.Handler) http.Handler) gin.Handle
 			if len(c.Errors) > 0 && !c.Writer.Written() && c.Writer.Status() < 400 {
 				c.Status(http.StatusInternalServerError)
 			}
-			// After a timeout, a missing response must not become a success.
-			if r.Context().Err() == nil || c.Writer.Status() != http.StatusOK {
+			// After a timeout, a missing response must not become a success. A socket can time out before the context.
+			deadline, hasDeadline := r.Context().Deadline()
+			timedOut := r.Context().Err() != nil || hasDeadline && time.Until(deadline) <= 0
+			if !timedOut || c.Writer.Status() != http.StatusOK {
 				c.Writer.WriteHeaderNow()
 			}
 		})).ServeHTTP(writer, request)

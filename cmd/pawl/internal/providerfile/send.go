@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/internal/httpclient"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 const (
@@ -73,7 +74,7 @@ func (p *Provider) send(
 	case err == nil:
 	case !connected.Load():
 		return response{}, false, providerErrorf("cannot connect to the provider: %s", describeConnectError(err))
-	case ctx.Err() != nil:
+	case wait.Err(ctx) != nil:
 		return response{}, true, providerErrorf("the provider didn't respond within call_timeout")
 	default:
 		return response{}, true, providerErrorf("the connection ended without a valid response")
