@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
 func tasks() map[string]func(context.Context, task) error {
@@ -47,7 +49,13 @@ func race(ctx context.Context, spec task) error {
 		for r := range 25 {
 			racers.Go(func() {
 				s := handles[r%2]
-				_, ok, err := s.Admit(ctx, newOp(s, name))
+				var ok bool
+				var err error
+				// A process that isn't scheduled can miss every gap of the others. It then writes nothing [G2].
+				retrytest.While(func() bool {
+					_, ok, err = s.Admit(ctx, newOp(s, name))
+					return driver.ReasonOf(err) == rules.ReasonOverloaded
+				})
 				mu.Lock()
 				defer mu.Unlock()
 				if ok {

@@ -26,7 +26,7 @@ func TestAnyPathWorksInStoresAndSuggestedCommands(t *testing.T) {
 		config := regexp.MustCompile(`  store: .*\n.*\n`).FindString(advice)
 		must.Succeed(t, os.WriteFile(filepath.Join(dir, name+".yaml"), []byte(config), 0o600))
 		advice = wantShell(t, dir, request+" --config "+readable.QuoteWord(name+".yaml")+" -- true", 9)
-		wantShell(t, dir, suggestionIn(t, advice, "withdraw"), 0)
+		wantShell(t, dir, "echo yes | "+suggestionIn(t, advice, "approve")+" --by bob", 0)
 
 		listKeys := "pawl keys list " + readable.QuoteWord(name+"/grants.keys")
 		advice = wantShell(t, dir, listKeys+" || true", 0, "doesn't exist")
