@@ -77,6 +77,9 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		if question := h.awaitJob(waitCtx, j, c); question != nil {
 			return question, nil
 		}
+		if ctx.Err() == nil { // the client reads the reply, which ends its call
+			j.dialog.skipAnswered()
+		}
 		h.forwardCancellation(ctx, j)
 		input.jobStatus = j.status()
 		input.awaited = h.requestAheadOf(j)
@@ -93,7 +96,7 @@ func (h *Holder) awaitJob(waitCtx context.Context, j *job, c Call) (question jso
 		c.Progress.Send(h.progressOf(j))
 	}
 	for {
-		question, next := j.dialog.pendingQuestion()
+		question, next := j.dialog.nextQuestion(DecodeOrZero[string](c.Params["requestState"]))
 		if question != nil {
 			return question
 		}

@@ -12,16 +12,44 @@ import (
 // A dialog relays a running tool's requests for input (questions) to the client. The zero value is ready to use.
 //
 // The goroutine that runs the tool publishes a question with askClient, and blocks. A held call gets it from
-// pendingQuestion and returns it as its result. The client answers by calling the tool again with the question's
+// nextQuestion and returns it as its result. The client answers by calling the tool again with the question's
 // requestState, and acceptAnswer unblocks askClient. A question stays pending until it is answered, because a client
 // can drop it.
+//
+// A call without requestState starts at the user's first question, as it would without Pawl. Some clients start over
+// after each pause, and replay their answers by position, so the pending question would get an earlier one's answer.
 type dialog struct {
 	mu       sync.Mutex
-	declined []string       // the questions whose latest response wasn't "accept"
-	states   []string       // the requestState of each question so far
-	question jsontext.Value // the pending question, or nil
-	answer   chan Object    // receives the answer to the pending question
-	next     chan struct{}  // closed when the next question is published
+	declined []string      // the questions whose latest response wasn't "accept"
+	rounds   []round       // all questions so far; only the last one can be pending
+	start    int           // the index in rounds at which a new call starts
+	answer   chan Object   // receives the answer to the pending question; nil if there is none
+	next     chan struct{} // closed when the next question is published
+}
+
+// A round is one of a tool's questions.
+type round struct {
+	state      string // its requestState
+	question   jsontext.Value
+	userAnswer string // from userAnswerOf; empty unless the user has answered
+	deliveries int    // how many calls have received the question
+}
+
+// userAnswerOf returns the canonical form of the user's responses in a call, or "" if it has none. It omits the
+// client's own responses, such as a model's text, which can differ each time.
+func userAnswerOf(params Object) string {
+	answers := Object{}
+	for key, response := range DecodeOrZero[map[string]Object](params["inputResponses"]) {
+		if response["action"] != nil {
+			answers[key] = JSON([]jsontext.Value{response["action"], response["content"]})
+		}
+	}
+	if len(answers) == 0 {
+		return ""
+	}
+	answer := JSON(answers)
+	_ = answer.Canonicalize() // if this fails, only the same bytes count as the same answer
+	return string(answer)
 }
 
 // dialogKey is the key of a job's *dialog in the context of its tool call.
@@ -57,10 +85,9 @@ func (d *dialog) wasDeclined() bool {
 func (d *dialog) askClient(ctx context.Context, operationID string, question Object) (Object, error) {
 	answer := make(chan Object, 1)
 	d.mu.Lock()
-	state := fmt.Sprintf("%s/%d", operationID, len(d.states)+1)
-	d.states = append(d.states, state)
+	state := fmt.Sprintf("%s/%d", operationID, len(d.rounds)+1)
 	question["requestState"] = JSON(state)
-	d.question = JSON(question)
+	d.rounds = append(d.rounds, round{state: state, question: JSON(question)})
 	d.answer = answer
 	if d.next != nil {
 		close(d.next)
@@ -74,38 +101,76 @@ func (d *dialog) askClient(ctx context.Context, operationID string, question Obj
 	case <-ctx.Done():
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.question = nil
+		d.answer = nil
 		return nil, errNoAnswer
 	}
 }
 
+// roundOf returns the index of the question with a requestState, or -1. The caller must hold mu.
+func (d *dialog) roundOf(state string) int {
+	return slices.IndexFunc(d.rounds, func(r round) bool { return r.state == state })
+}
+
 // acceptAnswer passes a call's params to askClient if they answer the pending question. A call with no requestState, or
-// with that of an earlier question, is only a retry. Any other state gets an *Error, as MCP requires, but only while a
-// question is pending.
+// with that of an earlier question, is only a retry, but gets an *Error if it changes the user's answer. So does a call
+// with any other state, as MCP requires, but only while a question is pending.
 func (d *dialog) acceptAnswer(params Object) error {
-	state := DecodeOrZero[string](params["requestState"])
+	state, answer := DecodeOrZero[string](params["requestState"]), userAnswerOf(params)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	i, isPending := d.roundOf(state), d.answer != nil
 	switch {
-	case d.question == nil || state == "":
-	case state == d.states[len(d.states)-1]:
-		d.question = nil
-		d.answer <- params
-	case !slices.Contains(d.states, state):
+	case i < 0 && state != "" && isPending:
 		return &Error{
 			Code:    CodeParams,
 			Message: "pawl: requestState doesn't match the tool's request for input; send it unchanged",
+		}
+	case i < 0:
+	case i == len(d.rounds)-1 && isPending:
+		d.rounds[i].userAnswer = answer
+		d.answer <- params
+		d.answer = nil
+	case answer != "" && d.rounds[i].userAnswer != "" && d.rounds[i].userAnswer != answer: // [T8]
+		return &Error{
+			Code: CodeParams,
+			Message: "pawl: the tool is already running with another answer to this question, " +
+				"which can't be changed; to continue, call it again, and give the earlier answer",
 		}
 	}
 	return nil
 }
 
-// pendingQuestion returns the pending question or nil, and a channel that is closed when the next one is published.
-func (d *dialog) pendingQuestion() (jsontext.Value, <-chan struct{}) {
+// nextQuestion returns the question that follows a call's requestState, or nil if the tool awaits no answer. The
+// channel is closed when another question is published.
+func (d *dialog) nextQuestion(state string) (jsontext.Value, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.next == nil {
 		d.next = make(chan struct{})
 	}
-	return d.question, d.next
+	if d.answer == nil {
+		return nil, d.next
+	}
+	pending := len(d.rounds) - 1
+	i := min(max(d.start, d.roundOf(state)+1), pending) // [T8]
+	for i < pending && d.rounds[i].userAnswer == "" {
+		i++
+	}
+	d.rounds[i].deliveries++
+	return d.rounds[i].question, d.next
+}
+
+// skipAnswered lets new calls start after the answered questions, for a client that Pawl has instructed to call again.
+// It does nothing once two calls have received the same question, because a client may then replay its answers. Asking
+// again is better than a misplaced answer.
+func (d *dialog) skipAnswered() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if slices.ContainsFunc(d.rounds, func(r round) bool { return r.deliveries > 1 }) {
+		return
+	}
+	d.start = len(d.rounds)
+	if d.answer != nil { // a question has just arrived
+		d.start--
+	}
 }

@@ -2,8 +2,10 @@ package toolcall
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -36,4 +38,42 @@ func TestOnlyAcceptingTheSameQuestionClearsADecline(t *testing.T) { // [T2]
 			})
 		})
 	}
+}
+
+// answerWith makes the call that answers a question of askTwice for the user.
+func (w *fixture) answerWith(question reply, text string) reply {
+	params := paramsOf("write", writeA)
+	params["requestState"] = question.result["requestState"]
+	params["inputResponses"] = []byte(`{"q":{"action":"accept","content":{"text":"` + text + `"}}}`)
+	return w.send(w.Context(), Call{Params: params})
+}
+
+func TestCallThatStartsOverGetsTheFirstQuestion(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		w.setTool(askTwice)
+		w.approve(w.call("waiting", "write", writeA).id)
+		w.advanceTime(time.Minute)
+		w.answerWith(w.try("write", writeA), "one")
+		first := w.try("write", writeA)
+		w.equal("the question", string(first.result["inputRequests"]), `{"q":{}}`)
+		w.wantText(fmt.Sprint(w.answerWith(first, "other").err), "another answer")
+		w.wantText(w.answerWith(w.answerWith(first, "one"), "two").text, "two")
+	})
+}
+
+func TestSlowToolDoesNotRepeatItsQuestion(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		w.options.Wait = 10 * time.Second
+		w.setTool(func(ctx context.Context, params Object) (jsontext.Value, error) {
+			if DecodeOrZero[string](params["requestState"]) == "+" {
+				time.Sleep(15 * time.Second)
+			}
+			return askTwice(ctx, params)
+		})
+		w.approve(w.call("waiting", "write", writeA).id)
+		w.advanceTime(10 * time.Second)
+		running := w.answerWith(w.try("write", writeA), "one")
+		w.equal("while the tool works", string(running.result["inputRequests"]), "")
+		w.equal("the next call", string(w.try("write", writeA).result["inputRequests"]), `{"q+":{}}`)
+	})
 }
