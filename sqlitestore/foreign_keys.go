@@ -22,9 +22,7 @@ func (f *foreignKeyCheck) warnIfIgnored(ctx context.Context, c *conn, log *slog.
 	if err != nil || f.schemaVersion == checked {
 		return err
 	}
-	const findTable = `SELECT t.name FROM sqlite_schema AS t, pragma_foreign_key_list(t.name), pragma_foreign_keys
-		WHERE t.type = 'table' AND NOT foreign_keys LIMIT 1`
-	return c.query(ctx, findTable, func(r *row) {
+	return c.query(ctx, "select_ignored_foreign_key", func(r *row) {
 		f.warned = true
 		log.WarnContext(ctx, "the SQLite store's transactions ignore your foreign keys, including ON DELETE CASCADE; "+
 			"to enforce them, see docs/guides/same-transaction.md", "table", r.text())

@@ -23,3 +23,8 @@ WHERE settled_at IS NULL AND status < 50
 -- name: delete_probe
 -- Deletes the operation that the health check has just inserted.
 DELETE FROM pawl_operations WHERE id = ?1
+
+-- name: select_ignored_foreign_key
+-- Returns a table that has a foreign key, unless the connection enforces them.
+SELECT t.name FROM sqlite_schema AS t, pragma_foreign_key_list(t.name), pragma_foreign_keys
+WHERE t.type = 'table' AND NOT foreign_keys LIMIT 1
