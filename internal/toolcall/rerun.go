@@ -35,15 +35,16 @@ func (s successor) warning() string {
 	return warningAfter(s.previous) + humanApprovalMarker
 }
 
-// note describes for the approver how the earlier run ended.
+// note describes for the approver how the earlier run ended. It omits the tool's error, because chat notifications
+// include the note [S2]. The duplicate warning shows that error.
 func (s successor) note() string {
 	switch r := s.earlierRun; statusOf(r) {
 	case driver.NeedsReconciliation:
-		return fmt.Sprintf("%s may have had an effect: %.200q. "+
+		return fmt.Sprintf("%s may have had an effect. "+
 			"On your own machine, or with the operate permission, your approval marks that call as failed. ",
-			r.ID, r.Reason)
+			r.ID)
 	case driver.Failed:
-		return fmt.Sprintf("%s failed: %.200q. ", r.ID, r.Reason)
+		return fmt.Sprintf("%s failed. ", r.ID)
 	case driver.Succeeded:
 		return fmt.Sprintf("Another call has run since %s. ", r.ID)
 	}

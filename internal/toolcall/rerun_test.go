@@ -3,6 +3,7 @@ package toolcall
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,9 @@ func TestAgentCanRequestARerunAfterAToolError(t *testing.T) { // [T2]
 					w.setTool(nil)
 					w.start()
 					second := w.call("waiting", "write", withRerun(first.id, writeA))
-					w.wantText(w.review(second.id).Why, "Warning", first.id+" at", "no such folder")
+					w.wantText(w.review(second.id).Why, "Warning", first.id+" at")
+					w.wantNoText(w.review(second.id).Why, "no such folder") // [S2] a chat gets this text
+					w.wantText(w.review(second.id).SameAction[0].Reason, "no such folder")
 					w.equal("the call that it follows", w.review(second.id).After, first.id)
 					w.equal("asking twice", w.call("waiting", "write", withRerun(first.id, writeA)).id, second.id)
 					w.answer(second.id, true, rights...)
@@ -178,7 +181,8 @@ func TestRerunAfterAnErrorIsNeverAutoApproved(t *testing.T) { // [T2]
 		w.equal("a person is needed", rerunsRequireApproval(w), true)
 		last := w.call("waiting", "credit", smallCredit)
 		w.wantText(last.id, rerunSuffix)
-		w.wantText(w.review(last.id).Why, "locked")
+		w.wantText(w.review(last.id).Why, "may have had an effect")
+		w.wantText(fmt.Sprint(w.review(last.id).SameAction), "locked")
 		w.approve(last.id)
 		w.call("succeeded", "credit", smallCredit)
 		w.call("succeeded", "credit", withRerun(last.id, smallCredit)) // as after each success

@@ -52,7 +52,9 @@ func TestToolErrorDoesNotBlockARerun(t *testing.T) { // [T2]
 		first := a.callApproved("needs_reconciliation", createTool, creditArgs)
 		w.wantText(first.text, "no such account", "pawl_again")
 		second := a.callApproved("succeeded", createTool, rerunArgs(first.id))
-		w.wantText(w.review(second.id).Why, first.id, "no such account")
+		w.wantText(w.review(second.id).Why, first.id)
+		w.wantNoText(w.review(second.id).Why, "no such account")
+		w.wantText(w.review(second.id).SameAction[0].Reason, "no such account")
 
 		a.callApproved("succeeded", createTool, `{}`)
 		w.equal("the same call after another", a.callApproved("succeeded", createTool, creditArgs).id, first.id+"/3")
