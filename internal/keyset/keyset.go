@@ -57,13 +57,13 @@ func Open(location string) (Source, error) {
 	}
 	u, err := url.Parse(location)
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, spelling.Hint(location))
+		return nil, fmt.Errorf("%q isn't a valid URL%s", secret.RedactURL(location), spelling.Hint(location))
 	}
 	ip := net.ParseIP(u.Hostname())
 	local := u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 	if u.Hostname() == "" || u.Scheme != "https" && !(u.Scheme == "http" && local) {
 		return nil, fmt.Errorf("%s must be an https URL, because anyone who can alter the keys can forge tokens",
-			u.Redacted())
+			secret.RedactURL(location))
 	}
 	return newRemoteKeySet(location).find, nil
 }
