@@ -182,7 +182,7 @@ func (o overloadResult) row(name string, s schedule) string {
 
 // targetVariable names the one target that a process measures. In a shared process, the memory that one target
 // leaves behind would count for the next one.
-const targetVariable = "PAWL_OVERLOAD_TARGET"
+const targetVariable = "PAWL_TEST_OVERLOAD_TARGET"
 
 // BenchmarkOverload offers each store more than it can carry. A part can run alone, such as Overload/MongoDB, and
 // then only prints its rows.
