@@ -103,3 +103,14 @@ func TestForeignKeys_IgnoredOnSQLiteWithOneWarning(t *testing.T) {
 		t.Errorf("want one warning:\n%s", &log)
 	}
 }
+
+func TestAbortedTransactionIsLogged(t *testing.T) {
+	var log strings.Builder
+	db := openLoggingSQLite(t, "pawl.db", &log)
+	defer func() {
+		if recover() == nil || !strings.Contains(log.String(), "handler panicked") {
+			t.Errorf("want a panic, and its log line:\n%s", &log)
+		}
+	}()
+	newRoute(db.inTx, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }).post()
+}

@@ -79,6 +79,9 @@ func (m *middleware) respondToPanic(w http.ResponseWriter, r *request) {
 	p := unknownOutcomeProblem(r.state.id)
 	if r.response.bufferOnly { // the transaction is rolled back, so the outcome is known
 		p = internalProblem()
+		// net/http doesn't log ErrAbortHandler, and recovery middleware might log nothing.
+		m.gate.Logger().ErrorContext(r.http.Context(),
+			"pawl: an HTTP handler panicked, so its transaction was rolled back", "operation", r.state.id.String())
 	}
 	w.Header().Set("Connection", "close") // net/http closes it after a panic
 	m.sendProblem(w, r.http, p)
