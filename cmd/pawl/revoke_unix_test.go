@@ -16,5 +16,5 @@ func TestRevokeNamesTheIDBehindAnOperationID(t *testing.T) {
 	id := regexp.MustCompile(`"operation_id": ?(".*?")`).FindStringSubmatch(request)[1]
 	revoke := "pawl revoke --reason typo " + id
 	wantShell(t, dir, revoke+flags, 7, `revoke "ticket-1" instead`)
-	wantShell(t, dir, revoke+" --config pawl.yaml --tenant other", 7, "check its ID and tenant") // [S1]
+	wantShell(t, dir, revoke+" --config pawl.yaml", 7, `"ticket-1" instead, in the tenant "acme"`)
 }

@@ -83,6 +83,13 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		h.forwardCancellation(ctx, j)
 		input.jobStatus = j.status()
 		input.awaited = h.requestAheadOf(j)
+	} else if ended := h.deliveries.dialogOf(resolved.OperationID); ended != nil {
+		if err := ended.acceptAnswer(c.Params); err != nil {
+			return nil, err
+		}
+		if question, _ := ended.nextQuestion(c.Params); question != nil {
+			return question, nil
+		}
 	}
 	return h.deliver(ctx, parsed, input).encode(c.Params)
 }
@@ -96,7 +103,7 @@ func (h *Holder) awaitJob(waitCtx context.Context, j *job, c Call) (question jso
 		c.Progress.Send(h.progressOf(j))
 	}
 	for {
-		question, next := j.dialog.nextQuestion(DecodeOrZero[string](c.Params["requestState"]))
+		question, next := j.dialog.nextQuestion(c.Params)
 		if question != nil {
 			return question
 		}

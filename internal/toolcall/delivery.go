@@ -34,6 +34,7 @@ func (r toolResponse) succeeded() bool {
 const (
 	maxUndelivered      = 1000
 	maxUndeliveredBytes = 32 << 20
+	maxEndedDialogs     = 100
 )
 
 // A deliveryTracker tracks which outcomes this process still owes the agent, and which it has recently delivered. That
@@ -45,6 +46,13 @@ type deliveryTracker struct {
 	mu       sync.Mutex
 	pending  []pendingDelivery // oldest first
 	receipts []receipt         // recent deliveries, oldest first
+	dialogs  []endedDialog     // oldest first
+}
+
+// An endedDialog has the questions of a tool that has ended, for a client that replays its answers.
+type endedDialog struct {
+	operationID string
+	dialog      *dialog
 }
 
 // A receipt records that this process has returned an outcome to a call.
@@ -82,6 +90,25 @@ func (u *deliveryTracker) saveResponse(operationID string, caller identity, r to
 		}
 	}
 	u.add(pendingDelivery{operationID: operationID, caller: caller, toolResponse: r})
+}
+
+func (u *deliveryTracker) saveDialog(operationID string, d *dialog) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	kept := u.dialogs[max(0, len(u.dialogs)+1-maxEndedDialogs):]
+	u.dialogs = append(kept, endedDialog{operationID: operationID, dialog: d})
+}
+
+// dialogOf returns an operation's latest saved dialog, or nil.
+func (u *deliveryTracker) dialogOf(operationID string) *dialog {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, ended := range slices.Backward(u.dialogs) {
+		if ended.operationID == operationID {
+			return ended.dialog
+		}
+	}
+	return nil
 }
 
 func (u *deliveryTracker) isPending(operationID string) bool {

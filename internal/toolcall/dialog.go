@@ -133,40 +133,60 @@ func (d *dialog) acceptAnswer(params Object) error {
 	case answer != "" && d.rounds[i].userAnswer != "" && d.rounds[i].userAnswer != answer: // [T8]
 		return &Error{
 			Code: CodeParams,
-			Message: "pawl: the tool is already running with another answer to this question, " +
-				"which can't be changed; to continue, call it again, and give the earlier answer",
+			Message: "pawl: the tool has already received another answer to this question, and may have acted on it; " +
+				"tell the user, who can check the call with pawl approvals; it continues only with the earlier answer",
 		}
 	}
 	return nil
 }
 
-// nextQuestion returns the question that follows a call's requestState, or nil if the tool awaits no answer. The
-// channel is closed when another question is published.
-func (d *dialog) nextQuestion(state string) (jsontext.Value, <-chan struct{}) {
+// nextQuestion returns the question that follows a call's requestState, or nil if there is none. The channel is closed
+// when another question is published.
+//
+// A replaying client gets the answered questions even if none is pending. Otherwise, it would pass their saved answers
+// to its next call.
+func (d *dialog) nextQuestion(params Object) (jsontext.Value, <-chan struct{}) {
+	state := DecodeOrZero[string](params["requestState"])
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.next == nil {
 		d.next = make(chan struct{})
 	}
-	if d.answer == nil {
+	if d.answer == nil && !d.mayBeReplayed() {
 		return nil, d.next
 	}
-	pending := len(d.rounds) - 1
-	i := min(max(d.start, d.roundOf(state)+1), pending) // [T8]
-	for i < pending && d.rounds[i].userAnswer == "" {
-		i++
+	for i := max(d.start, d.roundOf(state)+1); i < len(d.rounds); i++ { // [T8]
+		isPending := i == len(d.rounds)-1 && d.answer != nil
+		if isPending || d.rounds[i].userAnswer != "" {
+			d.rounds[i].deliveries++
+			return d.rounds[i].question, d.next
+		}
 	}
-	d.rounds[i].deliveries++
-	return d.rounds[i].question, d.next
+	return nil, d.next
+}
+
+// mayBeReplayed reports whether two calls have received the same question. A replaying client receives each one twice
+// before it answers: once to pause, and once to resume. The caller must hold mu.
+func (d *dialog) mayBeReplayed() bool {
+	return slices.ContainsFunc(d.rounds, func(r round) bool { return r.deliveries > 1 })
+}
+
+// transcript returns a copy that can be replayed after the tool has ended, or nil if no client needs one.
+func (d *dialog) transcript() *dialog {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.mayBeReplayed() {
+		return nil
+	}
+	return &dialog{rounds: slices.Clone(d.rounds), start: d.start}
 }
 
 // skipAnswered lets new calls start after the answered questions, for a client that Pawl has instructed to call again.
-// It does nothing once two calls have received the same question, because a client may then replay its answers. Asking
-// again is better than a misplaced answer.
+// It does nothing if a client may replay its answers, because asking again is better than a misplaced answer.
 func (d *dialog) skipAnswered() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if slices.ContainsFunc(d.rounds, func(r round) bool { return r.deliveries > 1 }) {
+	if d.mayBeReplayed() {
 		return
 	}
 	d.start = len(d.rounds)

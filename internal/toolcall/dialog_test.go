@@ -58,6 +58,12 @@ func TestCallThatStartsOverGetsTheFirstQuestion(t *testing.T) {
 		w.equal("the question", string(first.result["inputRequests"]), `{"q":{}}`)
 		w.wantText(fmt.Sprint(w.answerWith(first, "other").err), "another answer")
 		w.wantText(w.answerWith(w.answerWith(first, "one"), "two").text, "two")
+
+		// The client replays the ended call too if a later call pauses. That one must not get these answers.
+		first = w.try("write", writeA)
+		w.equal("the question after the end", string(first.result["inputRequests"]), `{"q":{}}`)
+		w.wantText(fmt.Sprint(w.answerWith(first, "other").err), "another answer")
+		w.wantText(w.answerWith(w.answerWith(first, "one"), "two").text, "two")
 	})
 }
 

@@ -103,6 +103,9 @@ func (h *Holder) cacheResponse(j *job, res callResult) {
 	if j.dialog.wasDeclined() && isResult(Fields(res.result)) {
 		res.result = withField(res.result, "isError", JSON(true))
 	}
+	if transcript := j.dialog.transcript(); transcript != nil {
+		h.deliveries.saveDialog(j.operationID, transcript)
+	}
 	rpcErr, _ := errors.AsType[*Error](res.err)
 	h.deliveries.saveResponse(j.operationID, j.caller,
 		toolResponse{ranHere: true, result: res.result, rpcError: rpcErr})
