@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -55,5 +56,34 @@ func TestVoidListsExactlyTheUsersOpenActions(t *testing.T) { // [Q11]
 	}
 	if len(reviews) != len(want) || !maps.Equal(got, want) {
 		t.Errorf("Void returns %d requests, want %d: %v", len(reviews), len(want), got)
+	}
+}
+
+// A listCounter counts the operations that the store lists.
+type listCounter struct {
+	*memstore.Store
+	listed int
+}
+
+func (s *listCounter) Operations(ctx context.Context, f driver.Filter) (driver.Page[driver.Operation], error) {
+	page, err := s.Store.Operations(ctx, f)
+	s.listed += len(page.Items)
+	return page, err
+}
+
+func TestVoidListsNoOperationOfAKey(t *testing.T) {
+	ctx, store := t.Context(), &listCounter{Store: must.Value(memstore.New(nil))}
+	config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
+	gate := must.Value(pawl.New(ctx, store, config, pawl.Handle(&scriptedHandler{outcome: pawl.Pending("re_1")})))
+	defer gate.Close()
+	shop := pawl.Caller{Principal: "shop"}
+	if op, err := gate.Execute(ctx, pawl.Request{Under: pawl.Key("k"), Caller: shop, Intent: refund{}}); op.ID == "" {
+		t.Fatal(err)
+	}
+	d := must.Value(approvals.New(ctx, gate, approvals.Rule{Kind: "refund", Role: "lead"}))
+	store.listed = 0
+	must.Value(d.Void(ctx, pawl.Caller{Principal: "olga"}, "bob", "has left"))
+	if store.listed != 0 {
+		t.Errorf("Void read %d operations", store.listed)
 	}
 }
