@@ -41,9 +41,11 @@ const (
 	raises
 	timesOut
 	staysPending
-	limitsThenRaises // responds with 429 for the first rateLimitPeriod
-	timesOutButPays  // performs 30% of the calls
-	rejectsKey       // lookups fail too
+	limitsThenRaises    // responds with 429 for the first rateLimitPeriod
+	timesOutButPays     // performs 30% of the calls
+	rejectsKey          // lookups fail too
+	hangsLookups        // performs the calls, but loses their responses; lookups never return
+	failsPendingLookups // accepts the calls as pending; lookups fail
 )
 
 const rateLimitPeriod = 10 * time.Minute
@@ -218,8 +220,10 @@ func (b *roundRobin) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 type provider struct {
-	day      badDay
-	repairAt time.Time
+	day       badDay
+	repairAt  time.Time
+	testEnded <-chan struct{} // releases the hung lookups
+	hung      atomic.Int32
 
 	mu   sync.Mutex
 	paid map[int]int
@@ -248,6 +252,12 @@ func (p *provider) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outco
 		fallthrough
 	case raises, rejectsKey:
 		return pawl.Outcome{}, errors.New("broken")
+	case hangsLookups:
+		p.pay(c.Intent)
+		return pawl.Outcome{}, errors.New("connection reset")
+	case failsPendingLookups:
+		p.pay(c.Intent)
+		return pawl.Pending("re_1"), nil
 	case timesOutButPays:
 		if c.Intent.Number%10 < 3 {
 			p.pay(c.Intent)
@@ -264,7 +274,11 @@ func (p *provider) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outco
 
 func (p *provider) Find(_ context.Context, c pawl.Call[refund]) (refund, pawl.Outcome, error) {
 	switch {
-	case p.faultOf(c.Intent) == rejectsKey:
+	case p.faultOf(c.Intent) == hangsLookups:
+		p.hung.Add(1)
+		<-p.testEnded
+		return c.Intent, pawl.Outcome{}, errors.New("connection reset")
+	case p.faultOf(c.Intent) == rejectsKey, p.faultOf(c.Intent) == failsPendingLookups:
 		return c.Intent, pawl.Outcome{}, errors.New("status 401")
 	case p.timesPaid(c.Intent.Number) == 0:
 		return c.Intent, pawl.Absent(), nil

@@ -153,7 +153,7 @@ class billing:
 	const typescriptBilling = `
 declare const billing: {
   refund(key: string, order: string, amount: string): Promise<{ id: string; status: string }>;
-  find(key: string): Promise<{ id: string; status: string; order: string; amount: string } | undefined>;
+  find(key: string, signal: AbortSignal): Promise<{ id: string; status: string; order: string; amount: string } | undefined>;
 };
 `
 	project := t.TempDir()

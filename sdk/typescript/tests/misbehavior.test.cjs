@@ -8,6 +8,7 @@ const { test } = require("node:test");
 const { runInNewContext } = require("node:vm");
 const { Done } = require("pawl-client");
 const { describeError } = require("../dist/describe.js");
+const { Session } = require("../dist/session.js");
 const { Task } = require("../dist/task.js");
 const { action, alice, listen, setUp, useServer } = require("./support.cjs");
 
@@ -30,6 +31,26 @@ for (const isEscalated of [false, true]) {
     assert.deepEqual((await payout.status("17", alice)).value, { id: "po_1" });
   });
 }
+
+test("a worker waits for a hung lookup of an escalated operation, until the client closes", async (t) => {
+  const events = new EventEmitter();
+  const warn = (message) => message.includes("didn't return in time") && events.emit("abandoned");
+  const { pawl, server } = await setUp(t, {}, { logger: { warn } });
+  const find = t.mock.fn(() => once(events, "abandoned").then(() => undefined));
+  const payout = pawl.action("payout", { perform: () => "po_1", find });
+  for (const id of ["17", "18"]) await server.losingOutcomes(() => payout.once(id, {}, { user: "alice" }));
+  t.mock.method(Task.prototype, "timeLeftMs", () => 10);
+  const { sleep } = Session.prototype;
+  t.mock.method(Session.prototype, "sleep", function (ms) {
+    if (ms > 240_000) events.emit("waiting");
+    return sleep.call(this, ms);
+  });
+  pawl.worker();
+  await once(events, "waiting", { signal: AbortSignal.timeout(alice.waitMs) });
+  await pawl.close();
+  assert.equal(events.listenerCount("abandoned"), 0);
+  assert.equal(find.mock.callCount(), 1);
+});
 
 test("a value that isn't data causes one warning", async (t) => {
   class Observable {}
