@@ -21,6 +21,12 @@ def uses_gevent() -> bool:
     return monkey is not None and bool(monkey.is_module_patched("threading"))
 
 
+def is_uwsgi_master() -> bool:
+    """Reports whether uWSGI has yet to fork this process. It also forks without its option "master"."""
+    uwsgi = sys.modules.get("uwsgi")
+    return uwsgi is not None and hasattr(uwsgi, "worker_id") and uwsgi.worker_id() == 0 and uwsgi.mule_id() == 0
+
+
 def track_current_thread() -> None:
     """Makes a forked child end the current thread."""
     if uses_gevent():
