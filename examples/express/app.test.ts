@@ -77,6 +77,26 @@ test("a row that Pawl has lost isn't submitted again", async (t) => {
   assert.equal(await refund.status("refund-17-0", { user: "alice" }), undefined);
 });
 
+test("a failed row survives a purge, and is read less often", async (t) => {
+  await setUp(t);
+  saveClick("refund-17-0", "17", "40.00", "alice");
+  db.exec("UPDATE refunds SET status = 'refused', reason = 'failed', created_at = created_at - 86400000");
+  assert.deepEqual(await readRecords(), ["refused", null]);
+  assert.equal(await refund.status("refund-17-0", { user: "alice" }), undefined);
+  assert.ok(db.prepare("SELECT id FROM refunds WHERE check_at > ?").get(Date.now() + 3600_000));
+});
+
+test("a late success marks only an order without a refund", async (t) => {
+  const { server, click } = await setUp(t);
+  await click();
+  await server.approve("refund-17-0");
+  const fail = "UPDATE refunds SET status = 'refused', reason = 'failed', check_at = 0"; // Pawl's first report
+  db.exec(fail);
+  assert.deepEqual(await readRecords(), ["done", "40.00"]);
+  db.exec(`${fail}; UPDATE orders SET refunded = '25.00'`);
+  assert.deepEqual(await readRecords(), ["flagged", "25.00"]);
+});
+
 test("a rejected click can be replaced", async (t) => {
   const { server, click } = await setUp(t);
   assert.equal(await click("4000.00"), 422);

@@ -67,6 +67,26 @@ class RefundTest(IsolatedAsyncioTestCase):
             self.assertEqual(await self.click(), 409)
             self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
 
+    async def test_failed_row_survives_a_purge_and_is_read_less_often(self) -> None:
+        records.save_click("refund-17-0", "17", "40.00", "alice")
+        with records.transaction() as db:
+            db.execute("UPDATE refunds SET status = 'refused', reason = 'failed', created_at = created_at - 86400")
+        async with TemporaryServer(pawl, approvals=RULES):
+            self.assertEqual(await self.read_records(), ("refused", None))
+            self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
+        with records.transaction() as db:
+            self.assertGreater(db.execute("SELECT check_at FROM refunds").fetchone()[0], time.time() + 3600)
+
+    async def test_late_success_marks_only_an_order_without_a_refund(self) -> None:
+        async with TemporaryServer(pawl, approvals=RULES) as server:
+            await self.click()
+            await server.approve_async("refund-17-0")
+            for refunded, want in (None, ("done", "40.00")), ("25.00", ("flagged", "25.00")):
+                with records.transaction() as db:  # as if Pawl had first reported a failure
+                    db.execute("UPDATE refunds SET status = 'refused', reason = 'failed', check_at = 0")
+                    db.execute("UPDATE orders SET refunded = ?", [refunded])
+                self.assertEqual(await self.read_records(), want)
+
     async def test_rejected_click_can_be_replaced(self) -> None:
         async with TemporaryServer(pawl, approvals=[{**RULES[0], "up_to": "500.00 USD"}]) as server:
             self.assertEqual(await self.click("4000.00"), 422)
