@@ -35,3 +35,5 @@ linters:
       - {text: "store's clock", path: '^(mongostore/(queue|view)|pgstore/(call|parallel_batches|batch_queue|statement_names))\.go'}
       # An outside issuer has no store.
       - {text: "store's clock", path: '^examples/signedgrants/issuer\.go'}
+      # An application's own tables use its own clock.
+      - {text: "store's clock", path: '^examples/outbox/'}

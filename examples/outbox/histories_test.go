@@ -1,0 +1,126 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+var histories = flag.Uint64("histories", 150, "how many random histories to play")
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func TestRandomHistories(t *testing.T) {
+	for seed := range *histories {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 1))
+			playHistory(t, func(s *shop) {
+				s.submit(pick(random, fates...))
+				for range 40 {
+					s.playRandomEvent(random)
+				}
+			})
+		})
+	}
+}
+
+func (s *shop) playRandomEvent(random *rand.Rand) {
+	// Three events of months would make a row so old that its backoff exceeds what runForMonths waits.
+	isYoung := time.Since(s.startedAt) < 2*beyondRetention
+	switch percent := random.IntN(100); {
+	case percent < 15:
+		s.submit(pick(random, fates...))
+	case percent < 25:
+		f := pick(random, s.forms...)
+		s.Log("another click on", f.id)
+		s.click(f)
+	case percent < 65:
+		f := pick(random, noFault, noFault, outage, unconfirmed, crash, stall)
+		s.Log("a check:", f)
+		s.checkNext(f)
+	case percent < 82:
+		d := pick(random, time.Second, time.Minute, time.Hour)
+		s.Log(d, "passes")
+		s.wait(d)
+	case percent < 90:
+		s.Log("an operator resolves operations")
+		s.resolve()
+	case percent < 93:
+		s.Log("the provider settles its refunds")
+		s.provider.settle()
+	case percent < 97:
+		s.Log("a deploy changes the details")
+		s.deploys++
+	case percent < 98:
+		s.Log("Pawl's store is restored")
+		s.restore()
+	case percent < 99 && isYoung:
+		s.Log("the loop stops for months")
+		s.stopLoopForMonths()
+	case isYoung:
+		s.Log("months pass")
+		s.runForMonths()
+	}
+}
+
+// Each history fails its audit without the rule that it is named after.
+func TestEachRule(t *testing.T) {
+	for rule, play := range map[string]func(*shop){
+		"submit only new rows": func(s *shop) {
+			s.submit(responseLost)
+			s.checkNext(noFault)
+			s.restore()
+		},
+		"read the status without details": func(s *shop) {
+			s.submit(responseLost)
+			s.checkNext(noFault)
+			s.submit(paid)
+			s.checkNext(crash)
+			s.deploys++
+		},
+		"submit no old row": func(s *shop) {
+			s.submit(paid)
+			s.checkNext(crash)
+			s.stopLoopForMonths()
+		},
+		"postpone a row before its call": func(s *shop) {
+			s.submit(crashesLoop)
+			s.wait(time.Second)
+			s.submit(paid)
+		},
+		"never update a succeeded row": func(s *shop) {
+			s.submit(paid)
+			s.checkNext(stall)
+		},
+		"keep reading failed rows": func(s *shop) {
+			f := s.submit(paidLate)
+			for range 3 {
+				s.checkDueRows()
+				s.wait(time.Hour)
+				s.resolve()
+			}
+			if status := s.statusOf(f); status != statusFailed {
+				s.Errorf("before its late success, the refund is %s", status)
+			}
+		},
+		"read them less and less often": func(s *shop) {
+			s.submit(declined)
+			for range 30 * 24 {
+				s.checkDueRows()
+				time.Sleep(time.Hour)
+			}
+			if s.reads > 60 {
+				s.Errorf("the loop read a failed row %d times in a month", s.reads)
+			}
+		},
+		"flag new rows after a restore": func(s *shop) {
+			s.submit(paid)
+			s.checkNext(crash)
+			s.restore()
+		},
+	} {
+		t.Run(rule, func(t *testing.T) { playHistory(t, play) })
+	}
+}

@@ -1,0 +1,84 @@
+// Outbox keeps an application's table of refunds equal to the provider's records. Copy schema.sql, and outbox.go or
+// outbox.py. See docs/guides/existing-application.md.
+//
+// This program creates shop.db and pawl.db, submits one form, and runs the loop until you press Ctrl-C. A second run
+// submits the same form, and pays nothing.
+package main
+
+import (
+	"context"
+	"database/sql"
+	_ "embed" // for the schema
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	_ "modernc.org/sqlite" // the driver for the application's own database
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/sqlitestore"
+)
+
+//go:embed schema.sql
+var schema string
+
+// Payments stands in for your handler, which also needs a lookup. See examples/handler.
+type Payments struct{}
+
+// Perform makes the refund.
+func (Payments) Perform(_ context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
+	log.Printf("refunding %d cents of order %s", c.Intent.Cents, c.Intent.Order)
+	return pawl.Succeeded("re_1"), nil
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context) error {
+	db, err := sql.Open("sqlite", "shop.db?_pragma=busy_timeout(5000)")
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(ctx, schema); err != nil {
+		return err
+	}
+	store, err := sqlitestore.Open(ctx, "pawl.db", nil)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	gate, err := pawl.New(ctx, store, nil, pawl.Handle(Payments{}))
+	if err != nil {
+		return err
+	}
+	defer gate.Close()
+
+	status, err := submitForm(ctx, db, "form-1", Refund{Order: "17", Cents: 2500})
+	if err != nil {
+		return err
+	}
+	log.Println("the refund's status:", status)
+	Outbox{DB: db, Gate: gate}.Run(ctx)
+	return nil
+}
+
+// submitForm is what an HTTP handler does. Your own checks and writes belong in the same transaction.
+func submitForm(ctx context.Context, db *sql.DB, id string, refund Refund) (status string, _ error) {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return "", err
+	}
+	defer tx.Rollback() //nolint:errcheck // it does nothing after the commit
+	status, err = RequestRefund(ctx, tx, id, refund)
+	if err != nil {
+		return "", err
+	}
+	return status, tx.Commit()
+}
