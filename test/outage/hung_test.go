@@ -1,6 +1,7 @@
 package outage_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -19,9 +20,10 @@ import (
 
 // A slowHandler ignores its contexts. Its call fails, and its lookups find a success.
 type slowHandler struct {
-	callTakes time.Duration
-	hangUntil time.Time // lookups that start earlier never return; the others take a minute
-	testEnded <-chan struct{}
+	callTakes   time.Duration
+	lookupTakes time.Duration // the default is a minute
+	hangUntil   time.Time     // lookups that start earlier never return
+	testEnded   <-chan struct{}
 }
 
 func (h slowHandler) Perform(context.Context, pawl.Call[refund]) (pawl.Outcome, error) {
@@ -32,7 +34,7 @@ func (h slowHandler) Perform(context.Context, pawl.Call[refund]) (pawl.Outcome, 
 func (h slowHandler) Find(_ context.Context, c pawl.Call[refund]) (refund, pawl.Outcome, error) {
 	var finished <-chan time.Time
 	if time.Now().After(h.hangUntil) {
-		finished = time.After(time.Minute)
+		finished = time.After(cmp.Or(h.lookupTakes, time.Minute))
 	}
 	select {
 	case <-finished:
@@ -103,5 +105,28 @@ func TestFunctionsThatIgnoreTheirTimeouts(t *testing.T) { // [G10]
 				}
 			})
 		}
+	}
+}
+
+// Close cancels a background round in the same way.
+func TestCanceledRoundSavesTheLookupInProgress(t *testing.T) { // [G10]
+	request := pawl.Request{Under: pawl.Key("17"), Caller: pawl.Caller{Principal: "ana"}, Intent: refund{}}
+	for _, viaServer := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			round, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			h := slowHandler{hangUntil: time.Now().Add(2 * time.Hour), testEnded: t.Context().Done()}
+			h.lookupTakes = 2 * time.Second
+			app := newExecutor(t, viaServer, h, slog.New(slog.DiscardHandler))
+			_, _ = app.Execute(t.Context(), request)
+			time.Sleep(time.Hour)
+			must.Succeed(t, app.Recover(t.Context())) // it escalates the operation
+			time.Sleep(2 * time.Hour)
+			time.AfterFunc(time.Second, cancel)
+			_ = app.Recover(round)
+			if op, err := app.Status(t.Context(), request); err != nil {
+				t.Errorf("through a server: %v; the operation is %s", viaServer, op.Status)
+			}
+		})
 	}
 }
