@@ -108,9 +108,22 @@ func TestErase_ManualRemovesCopiesOnPostgres(t *testing.T) {
 	d.eraseMarker()
 	server.Exec(t, "CHECKPOINT")
 	wantMarker(t, dataDir, true)
-	for _, statement := range cleanupStatements(t, "PostgreSQL") {
-		must.Value(owner.Exec(t.Context(), statement))
+	cleanUp := func() {
+		for _, statement := range cleanupStatements(t, "PostgreSQL") {
+			must.Value(owner.Exec(t.Context(), statement))
+		}
+		server.Exec(t, "CHECKPOINT") // a copy can still be in memory only
 	}
-	server.Exec(t, "CHECKPOINT") // a copy can still be in memory only
+	cleanUp()
+	wantMarker(t, dataDir, false)
+
+	t.Log("the samples of a table that is now empty")
+	d.run(`for id in g-1 g-2; do pawl issue $id --for ci --kind g --details '{"to": "` + erasedMarker + `"}'; done`)
+	must.Value(owner.Exec(t.Context(), "ANALYZE"))
+	d.run("for id in g-1 g-2; do pawl run --grant $id --for ci --timeout 5s -- true; pawl erase $id; done")
+	server.Exec(t, "ALTER ROLE owner SUPERUSER")
+	page := read(t, "../../docs/operating/configure.md")
+	must.Value(owner.Exec(t.Context(), regexp.MustCompile("DELETE FROM pg_statistic[^`]*").FindString(page)))
+	cleanUp()
 	wantMarker(t, dataDir, false)
 }

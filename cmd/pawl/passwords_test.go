@@ -15,6 +15,7 @@ func TestNoErrorRepeatsAPassword(t *testing.T) { // [S2]
 	for _, url := range []string{
 		"postgres://pawl:hunter2@" + host + "/pawl",
 		"postgres://" + host + "/pawl?password=hunter2",
+		"host=/no/socket password=hunter2",
 		"http://pawl:hunter2@" + host,
 	} {
 		d := &deployment{T: t, dir: t.TempDir()}

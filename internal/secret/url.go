@@ -11,7 +11,7 @@ var (
 	schemePrefix = regexp.MustCompile(`^[^/@=]*://`)
 	// A URL that was mistaken for a path has only one slash.
 	passwordInUser   = regexp.MustCompile(`(\w:/+[^\s:/]*:)\S*@`)
-	passwordInOption = regexp.MustCompile(`(?i)([?&;]\w*password=)[^\s&"]+`)
+	passwordInOption = regexp.MustCompile(`(?i)([?&;\s]\w*password=)[^\s&"]+`)
 )
 
 // RedactURL returns a URL for a message, without its user, password, and options. It doesn't parse the URL, because
