@@ -43,8 +43,14 @@ func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 	if strings.Count(causes, "status 500") != 3 || calls.Load() != 3 {
 		t.Fatalf("after %d calls, the causes are\n%s", calls.Load(), causes)
 	}
-	d.run(`awk 'NR == 1 { print $1, "re_1" }' left.txt > paid.txt; awk 'NR > 1' left.txt > absent.txt`)
+	// A spreadsheet saves CRLF, and no newline after the last line.
+	ids := strings.Fields(d.run("cat left.txt"))
+	d.write("paid.txt", ids[0]+" re_1\r\n")
+	d.write("absent.txt", strings.Join(ids[1:], "\r\n"))
 	d.run(blockWith(t, page, "sh", "paid.txt"))
+	if history := d.run("pawl history --json " + ids[0]); !strings.Contains(history, `"re_1"`) {
+		t.Errorf("the result isn't exactly re_1:\n%s", history)
+	}
 	if all := d.run("pawl operations"); strings.Count(all, "succeeded") != 1 || strings.Count(all, "failed") != 3 {
 		t.Errorf("afterward, the operations are\n%s", all)
 	}

@@ -23,7 +23,7 @@ func (v versions) testOwnFile(t *testing.T) {
 	output(t, command(t, dir, v.released, migrate...))
 	output(t, command(t, dir, v.released, pay("app.db")...))
 
-	page := read(t, "../../docs/operating", "upgrade.md")
+	page := read(t, "../../docs/operating", "upgrade-older-versions.md")
 	for _, block := range regexp.MustCompile("```sh\n([^`]*app.db[^`]*)```").FindAllStringSubmatch(page, -1) {
 		output(t, command(t, dir, "sh", "-c", block[1]))
 	}
