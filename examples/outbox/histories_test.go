@@ -65,7 +65,7 @@ func (s *shop) playRandomEvent(random *rand.Rand) {
 	}
 }
 
-// Each history fails its audit without the rule that it is named after.
+// Each history fails without the rule that it is named after.
 func TestEachRule(t *testing.T) {
 	for rule, play := range map[string]func(*shop){
 		"submit only new rows": func(s *shop) {
@@ -113,6 +113,16 @@ func TestEachRule(t *testing.T) {
 			}
 			if s.reads > 60 {
 				s.Errorf("the loop read a failed row %d times in a month", s.reads)
+			}
+		},
+		"keep the delay of other rows short": func(s *shop) {
+			f := s.submit(paid)
+			s.wait(day)
+			s.checkNext(outage)
+			s.wait(2 * time.Minute)
+			s.checkDueRows()
+			if status := s.statusOf(f); status != statusSucceeded {
+				s.Errorf("two minutes after an outage, the refund is %s", status)
 			}
 		},
 		"flag new rows after a restore": func(s *shop) {

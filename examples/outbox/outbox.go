@@ -20,10 +20,11 @@ const (
 )
 
 const (
-	principal      = "shop"             // the same for all users, because keys are scoped to the caller
-	submitWithin   = 7 * 24 * time.Hour // must be well below Pawl's retention period
-	pollInterval   = time.Second
-	backoffDivisor = 10 // a row is checked again after a tenth of its age
+	principal       = "shop"             // the same for all users, because keys are scoped to the caller
+	submitWithin    = 7 * 24 * time.Hour // must be well below Pawl's retention period
+	pollInterval    = time.Second
+	backoffDivisor  = 10 // a row is checked again after a tenth of its age
+	maxDelaySeconds = 60 // unless it has failed, because those rows accumulate
 )
 
 // ErrFormReused means that a form's ID already belongs to another refund.
@@ -45,17 +46,13 @@ func RequestRefund(ctx context.Context, tx *sql.Tx, id string, refund Refund) (s
 	const insert = `
 		INSERT INTO refunds (id, order_id, cents, status, created_at, check_at) VALUES ($1, $2, $3, 'new', $4, $4)
 		ON CONFLICT (id) DO UPDATE SET id = excluded.id
-		RETURNING order_id, cents, status`
-	var saved Refund
-	err = tx.QueryRowContext(ctx, insert, id, refund.Order, refund.Cents, time.Now().Unix()).
-		Scan(&saved.Order, &saved.Cents, &status)
-	if err != nil {
-		return "", err
-	}
-	if saved != refund {
+		WHERE refunds.order_id = excluded.order_id AND refunds.cents = excluded.cents
+		RETURNING status`
+	err = tx.QueryRowContext(ctx, insert, id, refund.Order, refund.Cents, time.Now().Unix()).Scan(&status)
+	if errors.Is(err, sql.ErrNoRows) {
 		return "", ErrFormReused
 	}
-	return status, nil
+	return status, err
 }
 
 // A Gate is a *pawl.Gate, or a *client.Client, with a handler for Refund.
@@ -112,13 +109,15 @@ func (o Outbox) CheckNext(ctx context.Context) (found bool, _ error) {
 // postponeNext returns a due row, or sql.ErrNoRows. It postpones the row before any call, so that one whose call fails
 // or crashes the process can't block the others.
 func (o Outbox) postponeNext(ctx context.Context) (refundRow, error) {
+	// On PostgreSQL, two loops can get the same row. That is safe, and FOR UPDATE SKIP LOCKED after LIMIT 1 avoids it.
 	const postpone = `
-		UPDATE refunds SET check_at = $1 + 1 + ($1 - created_at) / $2
+		UPDATE refunds SET check_at = $1 + 1 +
+			CASE WHEN status != 'failed' AND ($1 - created_at) / $2 > $3 THEN $3 ELSE ($1 - created_at) / $2 END
 		WHERE id = (SELECT id FROM refunds WHERE status != 'succeeded' AND check_at <= $1 ORDER BY check_at LIMIT 1)
 		RETURNING id, order_id, cents, status, created_at`
 	var row refundRow
 	var createdAt int64
-	err := o.DB.QueryRowContext(ctx, postpone, time.Now().Unix(), backoffDivisor).
+	err := o.DB.QueryRowContext(ctx, postpone, time.Now().Unix(), backoffDivisor, maxDelaySeconds).
 		Scan(&row.id, &row.refund.Order, &row.refund.Cents, &row.status, &createdAt)
 	row.age = time.Since(time.Unix(createdAt, 0))
 	return row, err

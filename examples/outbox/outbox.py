@@ -1,6 +1,7 @@
 """A transactional outbox for refunds. Its tables are in schema.sql. See docs/guides/existing-application.md.
 
-With psycopg or Django, write each placeholder :name as %(name)s, and replace "with db" with your transaction block.
+With psycopg or Django's connection, write each placeholder :name as %(name)s. In Django, also replace "with db" with
+"with transaction.atomic()", and call request_refund in such a block.
 """
 
 import logging
@@ -23,6 +24,7 @@ PRINCIPAL = "shop"  # the same for all users, because keys are scoped to the cal
 SUBMIT_WITHIN = 7 * 24 * 3600  # seconds; it must be well below Pawl's retention period
 POLL_INTERVAL = 1  # seconds
 BACKOFF_DIVISOR = 10  # a row is checked again after a tenth of its age
+MAX_DELAY = 60  # seconds, unless it has failed, because those rows accumulate
 
 
 class Details(TypedDict):
@@ -45,6 +47,12 @@ class FormReused(Exception):
     """The form's ID already belongs to another refund."""
 
 
+def execute(db: sqlite3.Connection, sql: str, **values: object) -> sqlite3.Cursor:
+    cursor = db.cursor()
+    cursor.execute(sql, values)
+    return cursor
+
+
 def request_refund(db: sqlite3.Connection, id: str, order: str, cents: int) -> str:
     """Saves a refund in the request's transaction, and returns its status. The loop pays it after the commit.
 
@@ -55,12 +63,12 @@ def request_refund(db: sqlite3.Connection, id: str, order: str, cents: int) -> s
         INSERT INTO refunds (id, order_id, cents, status, created_at, check_at)
         VALUES (:id, :order, :cents, 'new', :now, :now)
         ON CONFLICT (id) DO UPDATE SET id = excluded.id
-        RETURNING id, order_id, cents, status, created_at"""
-    values = {"id": id, "order": order, "cents": cents, "now": int(time.time())}
-    saved = Row(*db.execute(insert, values).fetchone())
-    if (saved.order, saved.cents) != (order, cents):
+        WHERE refunds.order_id = excluded.order_id AND refunds.cents = excluded.cents
+        RETURNING status"""
+    saved = execute(db, insert, id=id, order=order, cents=cents, now=int(time.time())).fetchone()
+    if saved is None:
         raise FormReused("this form was already submitted with other values")
-    return saved.status
+    return str(saved[0])
 
 
 def run(db: sqlite3.Connection, pawl: Pawl, refund: RefundAction) -> None:
@@ -94,12 +102,15 @@ def check_next(db: sqlite3.Connection, refund: RefundAction) -> bool:
 
 def postpone_next(db: sqlite3.Connection) -> Row | None:
     """Postpones a due row before any call, so that one whose call fails or crashes can't block the others."""
+    # On PostgreSQL, two loops can get the same row. That is safe, and FOR UPDATE SKIP LOCKED after LIMIT 1 avoids it.
     postpone = """
-        UPDATE refunds SET check_at = :now + 1 + (:now - created_at) / :divisor
+        UPDATE refunds SET check_at = :now + 1 + CASE
+            WHEN status != 'failed' AND (:now - created_at) / :divisor > :max_delay THEN :max_delay
+            ELSE (:now - created_at) / :divisor END
         WHERE id = (SELECT id FROM refunds WHERE status != 'succeeded' AND check_at <= :now ORDER BY check_at LIMIT 1)
         RETURNING id, order_id, cents, status, created_at"""
     with db:
-        due = db.execute(postpone, {"now": int(time.time()), "divisor": BACKOFF_DIVISOR}).fetchone()
+        due = execute(db, postpone, now=int(time.time()), divisor=BACKOFF_DIVISOR, max_delay=MAX_DELAY).fetchone()
     return Row(*due) if due else None
 
 
@@ -119,9 +130,9 @@ def save_status(db: sqlite3.Connection, row: Row, status: str) -> None:
     with db:
         # Another loop can have booked the row since this one read it.
         update = "UPDATE refunds SET status = :status WHERE id = :id AND status != 'succeeded'"
-        changed = db.execute(update, {"status": status, "id": row.id}).rowcount
+        changed = execute(db, update, status=status, id=row.id).rowcount
         if changed and status == SUCCEEDED:
             book = """
                 INSERT INTO refunded_totals (order_id, cents) VALUES (:order, :cents)
                 ON CONFLICT (order_id) DO UPDATE SET cents = refunded_totals.cents + excluded.cents"""
-            db.execute(book, {"order": row.order, "cents": row.cents})
+            execute(db, book, order=row.order, cents=row.cents)
