@@ -74,6 +74,7 @@ func newSandbox(t *testing.T) *sandbox {
 		"HOME=" + l.home,
 		"USER=ann",
 		"TMPDIR=" + t.TempDir(),
+		"NODE_DISABLE_COMPILE_CACHE=1", // an exiting server would write it while the test deletes that directory
 		"PATH=" + strings.Join([]string{l.bin, buildPawl(), node, "/usr/bin", "/bin"}, ":"),
 		"PAWL_NO_DESKTOP=true",
 	}
