@@ -70,7 +70,7 @@ func callOnce(
 		must.Succeed(t, errors.Join(agent.Close(), held.Close()))
 		operations, _, err := admin.List(ctx, gate.Store(), admin.Filter{})
 		must.Succeed(t, err)
-		status = string(operations[0].Status)
+		status = operations[0].Status
 		must.Succeed(t, gate.Close())
 	})
 	return status
