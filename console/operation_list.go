@@ -21,7 +21,7 @@ func operationTabs() []tab {
 		{access.InProgress, "In progress"},
 		{"succeeded", "Succeeded"},
 		{"failed", "Failed"},
-		{"revoked", "Never started"},
+		{"revoked", "Denied or stopped"},
 		{access.Disputed, "Reports disagree"},
 	}
 }

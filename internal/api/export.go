@@ -60,7 +60,7 @@ func ExportOfOperations(f admin.Filter) Export {
 		Statuses: slices.Clone(f.Statuses),
 		Kinds:    f.Kinds,
 		Tenants:  f.Tenants,
-		Narrowed: f.Cursor != "",
+		Narrowed: f.Cursor != "" || f.Issuers != nil,
 	}
 	if f.StalledFor != 0 {
 		e.Statuses = append(e.Statuses, "stalled")
