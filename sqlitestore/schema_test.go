@@ -30,6 +30,9 @@ func TestNoStatementScansAWholeTable(t *testing.T) {
 		if name == "limit_future_quota_slots" { // only pawl migrate --adopt-clock runs it
 			continue
 		}
+		if name == "select_ignored_foreign_key" { // it reads only the schema, and only after that has changed
+			continue
+		}
 		text = commentOrParam.ReplaceAllStringFunc(text, func(s string) string {
 			if s[0] == '?' {
 				return "NULL"

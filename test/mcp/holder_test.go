@@ -51,10 +51,12 @@ func TestToolErrorDoesNotBlockARerun(t *testing.T) { // [T2]
 		w.failure.Store(new(errors.New("no such account")))
 		first := a.callApproved("needs_reconciliation", createTool, creditArgs)
 		w.wantText(first.text, "no such account", "pawl_again")
-		second := a.callApproved("succeeded", createTool, rerunArgs(first.id))
+		second := a.call("waiting", createTool, rerunArgs(first.id))
 		w.wantText(w.review(second.id).Why, first.id)
 		w.wantNoText(w.review(second.id).Why, "no such account")
 		w.wantText(w.review(second.id).SameAction[0].Reason, "no such account")
+		w.approve(second.id)
+		a.retryUntil("succeeded", createTool, rerunArgs(first.id))
 
 		a.callApproved("succeeded", createTool, `{}`)
 		w.equal("the same call after another", a.callApproved("succeeded", createTool, creditArgs).id, first.id+"/3")
