@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -32,18 +31,9 @@ func (lateFinder) Find(_ context.Context, c pawl.Call[credit]) (credit, pawl.Out
 	return c.Intent, pawl.Succeeded("cr_1"), nil
 }
 
-// A directTransport needs no socket, which would stop the simulated clock.
-type directTransport struct{ http.Handler }
-
-func (d directTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	response := httptest.NewRecorder()
-	d.ServeHTTP(response, r.Clone(r.Context()))
-	return response.Result(), nil
-}
-
 func TestLateLookupSettlesAnEscalatedOperation(t *testing.T) { // [G10]
 	synctest.Test(t, func(t *testing.T) {
-		ctx, quiet := t.Context(), slog.New(slog.DiscardHandler)
+		ctx, quiet := t.Context(), nopLogger()
 		gate := must.Value(pawl.New(ctx, must.Value(memstore.New(nil)), &pawl.Config{Passive: true, Logger: quiet}))
 		defer gate.Close()
 		var escalations atomic.Int32
@@ -56,7 +46,12 @@ func TestLateLookupSettlesAnEscalatedOperation(t *testing.T) { // [G10]
 		api := must.Value(service.New(ctx, gate, tokens.Authenticate,
 			&service.Options{Logger: quiet, OnEvent: countEscalations}))
 		defer api.Stop()
-		options := &client.Options{HTTP: &http.Client{Transport: directTransport{Handler: api}}, Passive: true}
+		direct := transport(func(r *http.Request) (*http.Response, error) { // a socket would stop the simulated clock
+			response := httptest.NewRecorder()
+			api.ServeHTTP(response, r.Clone(r.Context()))
+			return response.Result(), nil
+		})
+		options := &client.Options{HTTP: &http.Client{Transport: direct}, Passive: true}
 		first := open(t, "http://127.0.0.1", token, options, pawl.Handle(lostResponse{}))
 		request := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 		_, _ = first.Execute(ctx, request)
