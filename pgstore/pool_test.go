@@ -70,7 +70,7 @@ func TestTransactionsLeaveConnections(t *testing.T) {
 	}, "default_pool_size = 4")
 }
 
-// TestOwnersWaitLonger: while no connection is free, an admission is refused, and the writes of owners wait on.
+// TestOwnersWaitLonger: while no connection is free, a read and an admission are rejected, and owners keep waiting.
 func TestOwnersWaitLonger(t *testing.T) {
 	t.Parallel()
 	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
@@ -92,11 +92,13 @@ func TestOwnersWaitLonger(t *testing.T) {
 		_, err := s.TakeOver(t.Context(), driver.Stalled{Limit: 1}, addTakeover)
 		wantError(t, err, "")
 	})
+	_, err = s.Find(t.Context(), o.ID)
+	wantReason(t, err, rules.ReasonOverloaded)
+	// An admission that shared a report's batch would wait as long as the report, for the connection that is held here.
+	awaitQueue(&s.writes, 0, true)
 	n := keyedOp(s)
-	for range 2 {
-		_, _, err = s.Admit(t.Context(), n)
-		wantReason(t, err, rules.ReasonOverloaded)
-	}
+	_, _, err = s.Admit(t.Context(), n)
+	wantReason(t, err, rules.ReasonOverloaded)
 	s.releaseInternal(conn)
 	owners.Wait()
 	mustAdmit(t, s, n)
