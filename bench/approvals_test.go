@@ -36,7 +36,7 @@ func BenchmarkApprovals(b *testing.B) {
 					ratios(b, engine+", with a stored grant", without.GrantWorkload(), with.GrantWorkload()))
 			}
 		}
-		writeSection(b, "rules", lines...)
+		printLines(lines)
 	})
 	b.Run("requests", func(b *testing.B) {
 		lines := []string{"| time for the first page | 1,000 requests | 100,000 requests |", "|---|--:|--:|"}

@@ -27,8 +27,8 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations, each with 3,000 requests. With -short, it
-// runs on two small stores and reports nothing.
+// BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations, each with 3,000 requests. A cell is the
+// server's median time for 21 requests. With -short, it runs on two small stores.
 func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
 
 // BenchmarkWarning measures a request's page, which searches many requests for duplicates. With -short, it runs on a
@@ -274,8 +274,5 @@ func comparePages(b *testing.B, engine string, newSite func(n int) *site) {
 			b.Errorf("%s takes %.2f times as long", p[0], ratio)
 		}
 	}
-	b.Log("\n" + strings.Join(lines, "\n"))
-	if !testing.Short() {
-		writeSection(b, "console on "+engine, lines...)
-	}
+	printLines(lines)
 }

@@ -18,11 +18,10 @@ import (
 // BenchmarkGrowth measures what makes other systems slower. Each part can run alone, such as Growth/purge.
 func BenchmarkGrowth(b *testing.B) {
 	server := startPostgres(b)
-	for name, part := range map[string]func(*testing.B, *pgtest.Server) []string{
-		"rows": measureStoreSizes, "grant": oneGrant, "snapshot": snapshot, "purge": purge,
-	} {
-		b.Run(name, func(b *testing.B) { writeSection(b, name, part(b, server)...) })
-	}
+	b.Run("rows", func(b *testing.B) { writeSection(b, "rows", measureStoreSizes(b, server)...) })
+	b.Run("grant", func(b *testing.B) { printLines(oneGrant(b, server)) })
+	b.Run("snapshot", func(b *testing.B) { printLines(snapshot(b, server)) })
+	b.Run("purge", func(b *testing.B) { printLines(purge(b, server)) })
 }
 
 func compare(b *testing.B, passes int, subjects ...*bench.Workload) []string {
@@ -86,7 +85,7 @@ func snapshot(b *testing.B, server *pgtest.Server) []string {
 }
 
 // purge runs 64 callers without a pause, in a store that deletes nothing, and in one that deletes operations after
-// three seconds.
+// three seconds. The two runs follow each other, so their ratios also reflect changes in the machine's speed.
 func purge(b *testing.B, server *pgtest.Server) []string {
 	short := timings.Timings{
 		AdmissionBound: time.Second, ReplicationWaitBound: timings.None, ClockStepBound: timings.None,

@@ -14,7 +14,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
-// BenchmarkLargeInbox measures how the time for an inbox page grows with its number of large requests.
+// BenchmarkLargeInbox measures how the time for an inbox page grows with its number of large requests. Their
+// details have 16 kB, and differ only near the end. Each cell is the median of 11 calls.
 func BenchmarkLargeInbox(b *testing.B) {
 	lines := []string{"| time for a page | 25 requests | 50 requests | 100 requests |", "|---|--:|--:|--:|"}
 	addRow := func(name string, newURL func(testing.TB) string) {
@@ -25,7 +26,7 @@ func BenchmarkLargeInbox(b *testing.B) {
 	server := startPostgres(b)
 	addRow("PostgreSQL", func(tb testing.TB) string { return server.Database(tb) })
 	addRow("MongoDB", enginetest.MongoDB.NewURL)
-	publish(b, "large inbox", lines)
+	printLines(lines)
 }
 
 // largeInbox lists a store's n pending requests, whose details have 16 kB, and differ only near their end.

@@ -184,8 +184,20 @@ func (o overloadResult) row(name string, s schedule) string {
 // leaves behind would count for the next one.
 const targetVariable = "PAWL_TEST_OVERLOAD_TARGET"
 
-// BenchmarkOverload offers each store more than it can carry. A part can run alone, such as Overload/MongoDB, and
-// then only prints its rows.
+// BenchmarkOverload measures each store's capacity with 256 callers, and then sends five times that rate, without
+// retries. Each of the two runs gets a new store, because a store becomes slower as it grows. A part can run alone,
+// such as Overload/MongoDB. It prints these columns:
+//   - offered: the rate that the callers actually sent, relative to the capacity.
+//   - finished: the rate of successful operations during the overload, relative to the capacity.
+//   - memory: the peak memory of the callers' process, relative to the first run.
+//   - recovery time: until, at half the capacity, the 90th percentile of latency is at most twice its earlier value,
+//     plus 10 ms.
+//   - rejected: the requests that got the reason "overloaded".
+//   - other errors: the other unsuccessful requests, such as those that timed out.
+//   - uncalled: the operations that were created but hadn't succeeded at the end.
+//
+// The callers, Pawl, and the database share the CPUs, so each rejected request takes time from the store. In the
+// "limited" rows, the store is throttled, and CPU time is to spare.
 //
 // Under overload, a store should finish at least 0.8 of its capacity with less than twice the memory, recover within 15
 // seconds, and leave no operation uncalled.
@@ -197,21 +209,9 @@ func BenchmarkOverload(b *testing.B) {
 			return
 		}
 	}
-	head := []string{
-		"| | offered | finished | memory | recovery time | rejected | other errors | uncalled |",
-		"|---|--:|--:|--:|--:|--:|--:|--:|",
-	}
-	progress("%s", head[0])
-	var rows []string
+	progress("| | offered | finished | memory | recovery time | rejected | other errors | uncalled |")
 	for _, t := range targets() {
-		b.Run(t.name, func(b *testing.B) {
-			row := t.inOwnProcess(b)
-			progress("%s", row)
-			rows = append(rows, row)
-		})
-	}
-	if len(rows) == len(targets()) {
-		writeSection(b, "overload", append(head, rows...)...)
+		b.Run(t.name, func(b *testing.B) { progress("%s", t.inOwnProcess(b)) })
 	}
 }
 

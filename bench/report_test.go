@@ -26,6 +26,11 @@ func writeSection(tb testing.TB, name string, lines ...string) {
 	replacePart(tb, name, append([]string{versionCaption, ""}, lines...)...)
 }
 
+// printLines prints a result. It starts a new line, because go test leaves the benchmark's name on the current one.
+func printLines(lines []string) {
+	fmt.Println("\n" + strings.Join(lines, "\n"))
+}
+
 // replacePart replaces the part of the page between <!-- name --> and <!-- end -->.
 func replacePart(tb testing.TB, name string, lines ...string) {
 	tb.Helper()

@@ -39,7 +39,7 @@ func transactionTypes(tb testing.TB, server *pgtest.Server) *group {
 func BenchmarkSQL(b *testing.B) {
 	g := transactionTypes(b, startPostgres(b))
 	g.measure(b, 15, 200*time.Millisecond)
-	writeSection(b, "sql", g.table()...)
+	printLines(g.table())
 }
 
 // TestEachTransactionTypeRuns runs both for a moment. It checks no times.

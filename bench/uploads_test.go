@@ -17,12 +17,12 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// BenchmarkUploads measures the memory that large bodies take. It needs Linux.
+// BenchmarkUploads measures the peak memory of a process with an in-memory store, while eight clients each upload
+// 50 MB through the middleware. It needs Linux.
 func BenchmarkUploads(b *testing.B) {
 	program := absolute(b, "testdata", "shop", "main.go")
 	memory, elapsed := uploads(b, releasedtest.BuildProgram(b, releasedtest.Root(b), program, "shop"))
-	writeSection(b, "uploads",
-		fmt.Sprintf("The uploads took %.1f s, with at most %.0f MB of memory.", elapsed.Seconds(), memory))
+	progress("The uploads took %.1f s, with at most %.0f MB of memory.", elapsed.Seconds(), memory)
 	if memory > 100 {
 		b.Errorf("the uploads needed %.0f MB; the limit is 100", memory)
 	}

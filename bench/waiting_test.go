@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http/httptest"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -158,7 +157,7 @@ func BenchmarkAskAnswerRun(b *testing.B) {
 }
 
 func publish(b *testing.B, name string, lines []string) {
-	fmt.Println(strings.Join(lines, "\n"))
+	printLines(lines)
 	if !testing.Short() {
 		writeSection(b, name, lines...)
 	}

@@ -94,7 +94,8 @@ func (f flowSetup) measureDelays(b *testing.B) {
 	publish(b, "worker delay", lines)
 }
 
-// measureRounds alternates between the systems, so that a change in the machine's speed affects all of them.
+// measureRounds has 16 callers request and approve three rounds of 3,000 actions on one store. A round ends when its
+// last action starts. The systems alternate, so that a change in the machine's speed affects all of them.
 func (f flowSetup) measureRounds(b *testing.B) {
 	names := []string{"DBOS", "Pawl", "Pawl, `start_at_once`"}
 	clients := []flowClient{
@@ -113,9 +114,10 @@ func (f flowSetup) measureRounds(b *testing.B) {
 	for i, r := range rates {
 		lines = append(lines, fmt.Sprintf("| %s | %.0f | %.0f | %.0f | %.2f |", names[i], r[0], r[1], r[2], r[2]/r[0]))
 	}
-	publish(b, "worker rounds", lines)
+	printLines(lines)
 }
 
+// measureIdleWorkers counts the server's statements while 50 workers are idle, after 500 actions.
 func (f flowSetup) measureIdleWorkers(b *testing.B) {
 	const period = 30 * time.Second // longer than a long poll
 	settings := map[string]string{"shared_preload_libraries": "pg_stat_statements"}
@@ -145,7 +147,7 @@ func (f flowSetup) measureIdleWorkers(b *testing.B) {
 			lines = append(lines, fmt.Sprintf("| %s | %.0f | %d MB |", row.name, rate, peakMegabytes(b, client.server)))
 		})
 	}
-	publish(b, "idle workers", lines)
+	printLines(lines)
 }
 
 // peakMegabytes returns a process's peak resident memory, in megabytes.
