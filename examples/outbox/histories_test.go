@@ -1,11 +1,17 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/memstore"
 )
 
 var histories = flag.Uint64("histories", 150, "how many random histories to play")
@@ -62,6 +68,29 @@ func (s *shop) playRandomEvent(random *rand.Rand) {
 	case isYoung:
 		s.Log("months pass")
 		s.runForMonths()
+	}
+}
+
+// An application can give a form's ID to another action too, such as the form's confirmation email.
+type email struct{}
+
+func (email) Kind() string { return "email.send" }
+
+func (email) Perform(context.Context, pawl.Call[email]) (pawl.Outcome, error) {
+	return pawl.Succeeded("sent"), nil
+}
+
+func TestAnotherKindsSuccessIsNotBooked(t *testing.T) {
+	gate := must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), nil, pawl.Handle(email{})))
+	defer func() { must.Succeed(t, gate.Close()) }()
+	s := &shop{T: t, db: openDatabase(t, "sqlite", ":memory:"), provider: &provider{records: map[string]*record{}}}
+	f := s.submit(paid)
+	request := pawl.Request{Under: pawl.Key(f.id), Caller: pawl.Caller{Principal: principal}, Intent: email{}}
+	must.Value(gate.Execute(t.Context(), request))
+
+	_, err := Outbox{DB: s.db, Gate: gate}.CheckNext(t.Context())
+	if status := s.statusOf(f); status != statusNew || !errors.Is(err, pawl.ErrKeyReused) {
+		t.Errorf("the unpaid refund is %s, with the error %v", status, err)
 	}
 }
 

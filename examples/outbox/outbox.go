@@ -125,7 +125,10 @@ func (o Outbox) postponeNext(ctx context.Context) (refundRow, error) {
 
 func (o Outbox) checkRow(ctx context.Context, row refundRow) error {
 	request := pawl.Request{Under: pawl.Key(row.id), Caller: pawl.Caller{Principal: principal}}
-	_, err := o.Gate.Status(ctx, request) // without details, which a deploy can change
+	op, err := o.Gate.Status(ctx, request) // without details, which a deploy can change
+	if op.Kind != "" && op.Kind != row.refund.Kind() {
+		return pawl.ErrKeyReused // another action has this key, so its outcome isn't the refund's
+	}
 	// After a purge or a restore, Pawl doesn't know a paid refund either.
 	if errors.Is(err, pawl.ErrNotFound) && row.status == statusNew && row.age < submitWithin {
 		request.Intent = row.refund

@@ -1,7 +1,8 @@
 """A transactional outbox for refunds. Its tables are in schema.sql. See docs/guides/existing-application.md.
 
-With psycopg or Django's connection, write each placeholder :name as %(name)s. In Django, also replace "with db" with
-"with transaction.atomic()", and call request_refund in such a block.
+With psycopg or Django's connection, write each placeholder :name as %(name)s. Also replace "with db", which closes a
+psycopg 3 connection, with "with db.transaction()", or in Django with "with transaction.atomic()". Call request_refund
+in such a block.
 """
 
 import logging
