@@ -84,8 +84,8 @@ func (h *Holder) Call(ctx context.Context, c Call) (jsontext.Value, error) {
 		input.jobStatus = j.status()
 		input.awaited = h.requestAheadOf(j)
 	} else if ended := h.deliveries.dialogOf(resolved.OperationID); ended != nil {
-		if err := ended.acceptAnswer(c.Params); err != nil {
-			return nil, err
+		if ended.acceptAnswer(c.Params) != nil {
+			return nil, newLateAnswerError(resolved.Review)
 		}
 		if question, _ := ended.nextQuestion(c.Params); question != nil {
 			return question, nil

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/pawl-go/pawl/approvals"
 )
 
 // A dialog relays a running tool's requests for input (questions) to the client. The zero value is ready to use.
@@ -138,6 +140,16 @@ func (d *dialog) acceptAnswer(params Object) error {
 		}
 	}
 	return nil
+}
+
+// newLateAnswerError rejects a changed answer to a tool that has ended. It includes the status, which the client would
+// otherwise learn only by repeating the earlier answer.
+func newLateAnswerError(r approvals.Review) *Error {
+	return &Error{
+		Code: CodeParams,
+		Message: fmt.Sprintf("pawl: this answer wasn't used, because the tool has already run with another answer; "+
+			"tell the user that the request %s has the status %s", r.ID, r.Status),
+	}
 }
 
 // nextQuestion returns the question that follows a call's requestState, or nil if there is none. The channel is closed

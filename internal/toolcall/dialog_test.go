@@ -62,7 +62,7 @@ func TestCallThatStartsOverGetsTheFirstQuestion(t *testing.T) {
 		// The client replays the ended call too if a later call pauses. That one must not get these answers.
 		first = w.try("write", writeA)
 		w.equal("the question after the end", string(first.result["inputRequests"]), `{"q":{}}`)
-		w.wantText(fmt.Sprint(w.answerWith(first, "other").err), "another answer")
+		w.wantText(fmt.Sprint(w.answerWith(first, "other").err), "has the status succeeded")
 		w.wantText(w.answerWith(w.answerWith(first, "one"), "two").text, "two")
 	})
 }
