@@ -53,6 +53,14 @@ class OutboxTest(TestCase):
         self.server.resolve("form-1", succeeded=True)
         self.assertEqual(self.check("order_id = '017'"), ("succeeded", 500))
 
+    def test_another_refunds_success_is_not_booked(self) -> None:
+        self.refund.once("form-1", outbox.Details(order="99", cents=500), user=outbox.PRINCIPAL)
+        for status, age in ("new", 0), ("new", outbox.SUBMIT_WITHIN), ("flagged", 0):
+            with self.assertLogs("shop"):
+                self.assertEqual(self.check(f"status = '{status}', created_at = created_at - {age}"), (status, None))
+        self.assertEqual(self.check("order_id = '99'"), ("succeeded", 500))
+        self.provider.assert_called_once()
+
     def test_late_success_replaces_a_failure(self) -> None:
         self.provider.side_effect = Refused("declined")
         self.assertEqual(self.check(), ("failed", None))
