@@ -24,6 +24,10 @@ const clients = {
     post: async (url) => (await import("got")).default.post(url, { headers, json: {} }),
     keepsId: /200 (plain|Done)/,
   },
+  "got with a password": {
+    post: async (url) => (await import("got")).default.post(url, { username: "shop", password: marker }),
+    keepsId: /200 (plain|Done)/,
+  },
   gaxios: { post: (url) => gaxios.request({ url, method: "POST", headers, data: { password: marker } }), keepsId: /./ },
 };
 
@@ -59,7 +63,27 @@ for (const [name, { post, keepsId }] of Object.entries(clients)) {
 }
 
 test("plain JSON that describes a request keeps every field", async (t) => {
-  const payment = { id: "pay_1", request: { method: "card", headers: { reference: "17" } } };
+  const payment = {
+    id: "pay_1",
+    receipt: "https://guest:17@shop.example/receipt",
+    request: { method: "card", headers: { reference: "17" } },
+  };
   const result = await action(t, () => payment).once(randomUUID(), {}, alice);
   assert.deepEqual(result.value, payment);
+});
+
+test("a result without a field for a request is encoded once", async (t) => {
+  const toJSON = t.mock.fn(() => "body");
+  await action(t, () => ({ headers: {}, body: { toJSON } })).once(randomUUID(), {}, alice);
+  assert.equal(toJSON.mock.callCount(), 1);
+});
+
+test("the search for a request lists the keys of no buffer or array", async (t) => {
+  const size = 1017;
+  const response = { headers: {}, options: {}, body: Buffer.alloc(size), bytes: new Uint8Array(size) };
+  const spies = ["keys", "entries", "getOwnPropertyDescriptors"].map((name) => t.mock.method(Object, name));
+  const result = await action(t, () => response).once(randomUUID(), {}, alice);
+  const listed = spies.flatMap((spy) => spy.mock.calls).filter((call) => call.arguments[0].length === size);
+  assert.equal(listed.length, 0);
+  assert.equal(result.value.body.data.length, size);
 });
