@@ -3,6 +3,7 @@ package idempotency
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,5 +54,45 @@ func TestSocketTimesOutBeforeTheContext(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A routerWriter reports a status that was written past the middleware, as gin's writer does.
+type routerWriter struct {
+	http.ResponseWriter
+	status *int
+}
+
+func (w routerWriter) Status() int { return *w.status }
+
+func TestRoutersTimeoutStatusIsNotReplayed(t *testing.T) {
+	once := New(gateOn(t, memStore(t)), callerOf, nil)
+	inTx := open(t, filepath.Join(t.TempDir(), "pawl.db")).inTx
+	for _, status := range []int{408, 503, 504} {
+		routeBehind := func(inner wrapper, notSent bool) *route {
+			var written int
+			router := func(next http.Handler) http.Handler {
+				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					written = http.StatusOK
+					inner(next).ServeHTTP(routerWriter{ResponseWriter: w, status: &written}, r)
+				})
+			}
+			return newRoute(router, func(_ http.ResponseWriter, r *http.Request) {
+				written = status
+				if notSent {
+					NotSent(r.Context())
+				}
+			})
+		}
+		timedOut := fmt.Sprint(status, " ")
+		paid, paidKey := routeBehind(once, false), key(fmt.Sprint("paid-", status))
+		paid.want(t, timedOut, 1, paidKey)
+		if p := paid.want(t, "410 response not kept", 1, paidKey); p.FirstStatus != status {
+			t.Errorf("first_status is %d, want %d", p.FirstStatus, status)
+		}
+		for _, retryable := range []*route{routeBehind(once, true), routeBehind(inTx, false)} {
+			retryable.want(t, timedOut, 1, key(fmt.Sprint(status)))
+			retryable.want(t, timedOut, 2, key(fmt.Sprint(status)))
+		}
 	}
 }
