@@ -36,13 +36,13 @@ const MinAdminLogRetention = 400 * 24 * time.Hour
 // AdminEntry is one entry in the audit log. Create it with [NewAdminEntry].
 type AdminEntry struct {
 	Position        // the store's time of the change, and a random ID
-	Type     string // "erase", "release", "invalidate-grants", or "change-timings"
+	Type     string // "erase", "release", "invalidate-grants", "import", or "change-timings"
 	By       string // the name from WithActor, if any
 
 	Operation  OperationID // the erased operation
 	Kind       string      // that operation's kind, or the kind passed to Release
 	TenantHash string      // [Identity.HashTenant] of that operation's tenant, whose name must not be kept
-	Change     string      // the old and new timings, in human-readable form; at most 1 KiB
+	Change     string      // the old and new timings, or a summary of an import, for people; at most 1 KiB
 }
 
 // AdminFilter selects audit log entries. A nil field matches everything, and an empty non-nil list matches nothing.

@@ -125,7 +125,7 @@ func (s *Store) refreshSnapshot(ctx context.Context, batch []struct{}) ([]*setti
 		return nil, err
 	case r == nil || r.Settings.StoreID != s.identity.StoreID: // [A1]
 		return nil, misconfigured("the store was deleted or replaced while this instance ran; " +
-			"stop all instances, restore a backup, and run pawl invalidate-grants")
+			"stop all instances, restore a backup, and run pawl invalidate-grants and pawl import")
 	case !r.Settings.hasKnownFormat() || !maps.Equal(r.Settings.Timings, s.storedTimings):
 		return nil, misconfigured("the store's format or timings changed while this instance ran; restart the instance")
 	default:

@@ -1,0 +1,91 @@
+package rules
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// The tests of cmd/pawl/internal/importer run the import on real stores. These cover what a Go handler can't show.
+
+var importTime = time.Date(2027, 1, 2, 12, 0, 0, 0, time.UTC)
+
+func exportedAs(status driver.Status) Listed {
+	return Listed{
+		Use: driver.Use{Name: "a"}, Intent: driver.Intent{Kind: "k", Details: "{}"},
+		Caller: driver.Caller{Principal: "alice"}, Status: status, CreatedAt: importTime.Add(-time.Hour),
+	}
+}
+
+// importInto imports l. Unless op is nil, the store has it under l's admission.
+func importInto(op *driver.Operation, l Listed) ImportDecision {
+	if op != nil {
+		op.Use, op.Intent, op.Caller, op.CreatedAt = l.Use, l.Intent, l.Caller, importTime.Add(-time.Hour)
+	}
+	store := &driver.Identity{Timings: timings.Timings{MaxGrantLifetime: time.Hour}}
+	return Import(store, driver.Known{Operation: op, Now: importTime}, l, "operator")
+}
+
+func TestOnlyAnExportsTimeShowsThatARecordIsOld(t *testing.T) { // [G8, U1]
+	record, l := Record{LatestCreation: importTime.Add(-2 * time.Hour)}, exportedAs(driver.Unknown)
+	if !record.Predates(importInto(nil, l).Next) {
+		t.Error("a record from before the exported admission counts")
+	}
+	l.CreatedAt = time.Time{}
+	if record.Predates(importInto(nil, l).Next) {
+		t.Error("a record from before the import doesn't count")
+	}
+}
+
+func TestImportKeepsTheProvidersIDUnlessTheStoreHasAnotherCall(t *testing.T) { // [G7]
+	l := exportedAs(driver.Unknown)
+	l.Reason = WithProviderID(PendingReason(""), "re_1")
+	for op, want := range map[*driver.Operation]string{
+		nil:                                    "re_1",
+		{Status: driver.Admitted}:              "re_1",
+		{Status: driver.Admitted, Standing: 1}: "re_1",
+
+		{Status: driver.Unknown, Standing: 1, Takeovers: 1}: "",
+	} {
+		if next := importInto(op, l).Next; ProviderID(next.Reason) != want || next.Standing < driver.ManyStanding {
+			t.Errorf("%+v becomes %+v", op, next)
+		}
+	}
+}
+
+func TestImportKeepsAnEarlierResult(t *testing.T) { // [U3, U4]
+	exported := exportedAs(driver.Succeeded)
+	exported.Result, exported.SettledAt = "re_2", importTime
+	listed := exported
+	listed.CreatedAt, listed.SettledAt = time.Time{}, time.Time{}
+	for l, want := range map[*Listed]Problem{&exported: StartedTwice, &listed: ""} {
+		settledAt := importTime.Add(-time.Minute)
+		d := importInto(&driver.Operation{Status: driver.Succeeded, Result: []byte("re_1"), SettledAt: settledAt}, *l)
+		if string(d.Next.Result) != "re_1" || d.Problem != want || (d.Write && d.Next.Marks != 0) != (want != "") {
+			t.Errorf("%+v gives %+v", l, d)
+		}
+	}
+}
+
+func TestImportedRowOutlivesAPossibleGrant(t *testing.T) { // [P1]
+	for use, want := range map[driver.Use]bool{{Name: "a"}: false, {Name: "a", Issuer: "outside"}: true, {}: true} {
+		l := exportedAs(driver.Succeeded)
+		l.Use = use
+		if expiry := importInto(nil, l).Next.GrantExpiry; expiry.After(importTime) != want {
+			t.Errorf("%+v expires at %v", use, expiry)
+		}
+	}
+}
+
+func TestIncompleteImportKeepsNoText(t *testing.T) {
+	for _, status := range []driver.Status{driver.Succeeded, driver.Failed} {
+		l := exportedAs(status)
+		l.Intent.Details, l.Result, l.Reason = "", "personal", "personal"
+		d := importInto(nil, l)
+		if text := string(d.Next.Result) + d.Next.Reason + d.Next.Caller.Principal + d.Entries[0].Reason; text != "" {
+			t.Errorf("no erasure can remove %q", text)
+		}
+	}
+}
