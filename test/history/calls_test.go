@@ -153,6 +153,7 @@ func commands() []string {
 		`notices --retry`,
 		`retain-keys shell.run 30h --by bob`,
 		`erase {erasable_id} --by bob`,
+		`import {list} --by bob`,
 	}
 }
 

@@ -181,6 +181,9 @@ func (w *fixture) seedRow(state string) {
 		w.send(w.api,
 			fmt.Sprintf(`alice POST /v1/approvals {"id": %q, "intent": {"kind": "mcp.read", "details": {}}}`, name))
 		w.send(w.api, fmt.Sprintf(`alice POST /v1/tasks {"under": {"grant": %q}}`, name))
+	case "list":
+		list := "kind,status,key,principal,details\nshell.run,succeeded," + name + ",alice,{}\n"
+		must.Succeed(w.t, os.WriteFile(filepath.Join(w.dir, name), []byte(list), 0o600))
 	case "erasable":
 		w.approveAndRun(name)
 	case "admitted", "started", "unknown":

@@ -13,6 +13,9 @@ import (
 // HasInput reports whether standard input is a terminal.
 func HasInput() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
 
+// ShowsErrors reports whether standard error is a terminal.
+func ShowsErrors() bool { return term.IsTerminal(int(os.Stderr.Fd())) }
+
 // Width returns the number of columns, and false if standard output isn't a terminal. The default is 80.
 func Width() (columns int, isTerminal bool) {
 	out := int(os.Stdout.Fd())
