@@ -40,6 +40,7 @@ func TestImportAfterALaggingStandbyIsPromoted(t *testing.T) { // [U4]
 	}
 	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby := primary.Standby(t)
+	primary.Reload(t, "synchronous_standby_names", "")
 	original := enginetest.Open(t, primary.DSN("postgres", "postgres"))
 	submit(newGate(t, original, handler), 0, replicated)
 	primary.Await(t, "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE replay_lsn >= pg_current_wal_lsn())")
@@ -83,10 +84,10 @@ func TestVersion16RunsNoCompleteRow(t *testing.T) {
 		for _, status := range []string{"succeeded", "failed", "admitted", "unknown"} {
 			importFile(t, store, fmt.Sprintf("%spay,%s,%[2]s,alice,{},", header, status))
 			retry := exec.CommandContext(t.Context(), program, "run", "--store", url,
-				"--kind", "pay", "--key", status, "--for", "alice", "--", "echo", "performed")
+				"--kind", "pay", "--key", status, "--for", "alice", "--", "echo", "REFUNDING")
 			out, err := retry.CombinedOutput()
 			_, hasExitCode := errors.AsType[*exec.ExitError](err)
-			if strings.Contains(string(out), "performed") || hasExitCode == (status == "succeeded") {
+			if strings.Contains(string(out), "REFUNDING") || hasExitCode == (status == "succeeded") {
 				t.Errorf("%s: %v: %s", status, err, out)
 			}
 		}
