@@ -29,6 +29,7 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		"{id: id,")
 	errorInBody := writeEdited(t, "lookup:", "#lookup:", "refused: [422]", "refused: [422]\n  refused_codes: [closed]",
 		"example:", "code_at: [error]\ntry_later: {codes: [busy], for: 1h, pause: 10m}\nexample:", "[paid]", "[true]")
+	plainCheck := writeEdited(t, "example:", "check: {path: /balance}\nexample:")
 	step := regexp.MustCompile(`^(?:status +|actions +)?(\w+).*`)
 	for path, want := range map[string]string{
 		providersDir + "stripe-refund.yaml":          start + "call lookup call succeeded 1" + lookups + later + pending,
@@ -39,6 +40,7 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later,
 		onlyWebhook:                           unresolved + "; call failed 0; call needs_reconciliation 0; " + unresolved + "; " + unresolved,
 		errorInBody:                           start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
+		plainCheck:                            start + "call lookup needs_reconciliation 0" + lookups,
 		payPalFile:                            start + "call call succeeded 1; call call succeeded 1" + later + byID,
 		twilioFile:                            start + "call lookup needs_reconciliation 0" + lookups + later + byID,
 		writeEdited(t):                        start + "call lookup needs_reconciliation 0" + lookups,
