@@ -192,6 +192,8 @@ func TestHandlerBugsAreDetected(t *testing.T) {
 		"error is not sent":                    {"response_lost", "Return `NotSent` only"},
 		"dial is not sent":                     {"response_lost_and_provider_down", "Return `NotSent` only"},
 		"drops errors":                         {"request_lost", "Return `Succeeded` only"},
+		"drops errors, asks first":             {"request_lost_at_request_2", "Return `Succeeded` only"},
+		"error is not sent, asks first":        {"response_lost_at_request_2", "Return `NotSent` only"},
 		"refusal succeeds":                     {"refusal", "Return `Succeeded` only"},
 		"order as key":                         {"two_equal_actions", "this operation's ID"},
 		"no key, no Find":                      {"process_dies_after_the_call", "as the idempotency key"},

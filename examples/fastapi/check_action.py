@@ -9,6 +9,7 @@ import contextlib
 import copy
 import http.client
 import inspect
+import itertools
 import re
 import threading
 import uuid
@@ -71,16 +72,16 @@ def check_action(
         raise ValueError(f"skip has unknown names: {sorted(unknown)}")
     with contextlib.closing(asyncio.new_event_loop()) as loop:
         checker = Checker(action, find, outcome, details, provider, connect, count, loop)
-        first_key = checker.check_setup()
-        checker.check_keys(first_key, idempotent)
+        first = checker.check_setup()
+        checker.check_keys(first.key, idempotent)
         checker.check_lost_responses()
-        checker.check_errors(declined)
+        checker.check_errors(first.requests, declined)
         checker.check_statuses(failed_status, pending_status)
         if find:
-            checker.check_lookups(first_key, failed_status, pending_status)
+            checker.check_lookups(first.key, failed_status, pending_status)
         if idempotent and age_keys:
             age_keys()
-            if checker.perform(key=first_key, attempt=3).added:
+            if checker.perform(key=first.key, attempt=3).added:
                 checker.report("key-lifetime", "A retry acted again, although its key should still have been valid.")
     problems = [f"[{name}] {seen}\n    {FIXES[name]}" for name, seen in checker.broken.items() if name not in skip]
     if problems:
@@ -103,6 +104,7 @@ class Fault:
     """What the proxy does during one call of a function."""
 
     instead: int | str | None = None  # the error for each request, none of which reaches the provider
+    spared: int = 0  # how many requests are exempt from instead, such as a read before the call
     after: int | str | None = None  # the error for the request that makes the provider act
     then: int | str | None = None  # the error for each later request, such as a retry
     status: str | None = None  # replaces each status in the provider's JSON
@@ -153,15 +155,15 @@ class Checker:
     def report(self, requirement: str, seen: str) -> None:
         self.broken.setdefault(requirement, seen)
 
-    def check_setup(self) -> str:
-        """Runs the action without faults, and returns its key."""
+    def check_setup(self) -> Run:
+        """Runs the action without faults."""
         run = self.perform()
         if run.outcome not in (DONE, PENDING) or run.added != 1 or not run.requests:
             raise AssertionError(
                 "[setup] Without faults, the action must succeed through connect's URL, and count must rise by 1. "
                 f"It {run.outcome} after {run.requests} requests to that URL, and count rose by {run.added}."
             ) from run.error
-        return run.key
+        return run
 
     def check_keys(self, used_key: str, idempotent: bool) -> None:
         if idempotent and self.perform(key=used_key, attempt=2).added:
@@ -187,9 +189,13 @@ class Checker:
                 requirement = "refused" if run.outcome == REFUSED else "not-sent"
                 self.report(requirement, f"{seen}. It {run.outcome}, so the action could run twice.")
 
-    def check_errors(self, declined: Mapping[str, Any] | None) -> None:
-        for error in (CLOSED, 400, 401, 402, 429, 503):
-            if self.perform(Fault(instead=error)).outcome == DONE:
+    def check_errors(self, requests: int, declined: Mapping[str, Any] | None) -> None:
+        # Start the error at each request in turn, because an action whose read fails never gets to its call.
+        for spared, error in itertools.product(range(requests), (CLOSED, 400, 401, 402, 429, 503)):
+            run = self.perform(Fault(instead=error, spared=spared))
+            if run.added:
+                break  # the remaining requests follow the call
+            if run.outcome == DONE:
                 self.report("success", f"The action got {error}, and {DONE}, but nothing happened.")
         if declined is None:
             return
@@ -378,7 +384,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
         fault = proxy.fault
         request_body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         proxy.run.requests += 1
-        if fault.instead:
+        if fault.instead and proxy.run.requests > fault.spared:
             return self.fail(fault.instead)
         response, body = self.forward(request_body)
         proxy.run.statuses |= {match[2].decode(errors="replace") for match in STATUS_FIELD.finditer(body)}

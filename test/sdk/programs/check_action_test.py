@@ -1,5 +1,6 @@
 """Runs examples/fastapi/check_action.py on the example, and on the handlers of pawltest/mistakes_test.go."""
 
+import contextlib
 import json
 import threading
 import unittest
@@ -44,6 +45,8 @@ class ProviderHandler(BaseHTTPRequestHandler):
         self.reply(201, provider.by_key[key])
 
     def do_GET(self) -> None:
+        if self.path == "/refunds":
+            return self.do_POST()
         key = self.path.rpartition("/")[2]
         record = self.server.refunds[-1] if key == "newest" else self.server.by_key.get(key)
         self.reply(200 if record else 404, record)
@@ -91,6 +94,8 @@ class Variant:
     def send(self, call: Call, path: str, body: object = None) -> Any:
         data = json.dumps(body).encode() if body else None
         request = urllib.request.Request(self.url + path, data, {"Idempotency-Key": self.key(call)})
+        if "acts with GET" in self.traits:
+            request.method = "GET"
         timeout = None if "ignores its timeout" in self.traits else call.timeout
         try:
             return json.load(urllib.request.urlopen(request, timeout=timeout))
@@ -124,6 +129,9 @@ class Variant:
             if self.treats(error, "is not sent"):
                 raise NotSent() from error
             raise
+        if "reads afterward" in self.traits:
+            with contextlib.suppress(OSError):
+                self.find(call, **details)
         if self.outcome:
             return record
         if record["status"] != "succeeded" and "ignores the status" not in self.traits:
@@ -173,6 +181,7 @@ class Variant:
 VARIANTS = {
     "passes": [
         "retries, asks first",
+        "acts with GET, reads afterward",
         "dial is not sent, 429 is not sent, 409 fails",
         "no key, no find, no promise",
         "provider ignores keys, no promise",
@@ -190,7 +199,16 @@ VARIANTS = {
         "bad JSON fails",
     ],
     "not-sent": ["429 is not sent, retries", "error is not sent", "dial is not sent, retries"],
-    "success": ["error succeeds", "402 succeeds", "402 succeeds, asks first"],
+    "success": [
+        "error succeeds",
+        "402 succeeds",
+        "402 succeeds, asks first",
+        "400 succeeds, asks first",
+        "429 succeeds, asks first",
+        "503 succeeds, asks first",
+        "503 succeeds, acts with GET",
+        "503 succeeds, acts with GET, asks first",
+    ],
     "key": ["order as key", "no key, no find", "key with attempt", "key in memory", "provider ignores keys"],
     "key-lifetime": ["promises too long"],
     "retries": ["provider ignores keys, no promise, retries", "retries, no key, no promise"],
