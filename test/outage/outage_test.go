@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,8 @@ import (
 type refund struct{ Number int }
 
 func (refund) Kind() string { return "refund.create" }
+
+var kindTimings = timings.Kind{PauseAfter: 5}
 
 type fault int
 
@@ -131,19 +134,24 @@ func (day badDay) play(t *testing.T, servers int) {
 	}
 	startWorker()
 	time.Sleep(25 * time.Minute)
-	escalated := 0
-	for number := range day.refunds {
-		op, err := app.Result(t.Context(), day.request(number))
-		if op.Status == pawl.StatusNeedsReconciliation && day.isAffected(number) && p.timesPaid(number) == 0 {
+	escalated := countEscalated(t, app, p, day.refunds)
+	if limit := day.maxEscalated * max(servers, 1); limit > 0 && escalated > limit {
+		t.Errorf("want at most %d", limit)
+	}
+}
+
+// countEscalated returns how many refunds need an operator, and checks that each other one was paid once.
+func countEscalated(t *testing.T, app requester, p *provider, refunds int) (escalated int) {
+	for number := range refunds {
+		op, err := app.Result(t.Context(), p.day.request(number))
+		if op.Status == pawl.StatusNeedsReconciliation && p.day.isAffected(number) && p.timesPaid(number) == 0 {
 			escalated++
 		} else if err != nil || p.timesPaid(number) != 1 {
 			t.Fatalf("refund %d was paid %d times: %v", number, p.timesPaid(number), err)
 		}
 	}
-	t.Logf("%d of %d refunds need an operator", escalated, day.refunds)
-	if limit := day.maxEscalated * max(servers, 1); limit > 0 && escalated > limit {
-		t.Errorf("want at most %d", limit)
-	}
+	t.Logf("%d of %d refunds need an operator", escalated, refunds)
+	return escalated
 }
 
 // A requester is an approvals.Desk or a client.Client.
@@ -165,39 +173,63 @@ func (j keyedJob) Result(ctx context.Context, r approvals.Request) (pawl.Operati
 	return j.Status(ctx, pawl.Request{Under: pawl.Key(r.ID), Caller: r.For, Intent: r.Intent})
 }
 
-// start returns the application, which is a gate if there are no servers. startWorker adds a worker if none polls yet.
+// A deployment is the processes that share a store.
+type deployment struct {
+	*testing.T
+	store      *memstore.Store
+	handler    pawl.Handler
+	servers    int
+	sequential bool // see badDay
+	stoppers   []func()
+}
+
 func start(t *testing.T, p *provider, servers int) (app requester, startWorker func()) {
-	ctx, quiet, store := t.Context(), slog.New(slog.DiscardHandler), must.Value(memstore.New(nil))
+	store := must.Value(memstore.New(nil))
+	d := &deployment{T: t, store: store, handler: pawl.Handle(p), servers: servers, sequential: p.day.sequential}
+	return d.start()
+}
+
+func (d *deployment) stop() {
+	for _, stop := range slices.Backward(d.stoppers) {
+		stop()
+	}
+	d.stoppers = nil
+}
+
+// start returns the application, which is a gate if there are no servers. startWorker adds a worker if none polls yet.
+func (d *deployment) start() (app requester, startWorker func()) {
+	d.Cleanup(d.stop)
+	ctx, quiet := d.Context(), slog.New(slog.DiscardHandler)
 	rule := approvals.Rule{Kind: "refund.create", Free: true}
 	newGate := func(handlers ...pawl.Handler) *pawl.Gate {
-		gate := must.Value(pawl.New(ctx, store, &pawl.Config{Logger: quiet}, handlers...))
-		t.Cleanup(func() { must.Succeed(t, gate.Close()) })
+		gate := must.Value(pawl.New(ctx, d.store, &pawl.Config{Logger: quiet}, handlers...))
+		d.stoppers = append(d.stoppers, func() { must.Succeed(d, gate.Close()) })
 		return gate
 	}
-	if servers == 0 {
-		return must.Value(approvals.New(ctx, newGate(pawl.Handle(p)), rule)), func() {}
+	if d.servers == 0 {
+		return must.Value(approvals.New(ctx, newGate(d.handler), rule)), func() {}
 	}
 	trustAll := func(context.Context, string) (service.Credential, error) {
 		return service.Credential{Rights: service.AllRights()}, nil
 	}
 	balancer := &roundRobin{}
-	for range servers {
+	for range d.servers {
 		gate := newGate()
-		options := &service.Options{Logger: quiet, Tasks: map[string]timings.Kind{"refund.create": p.Timings()}}
-		if !p.day.sequential {
+		options := &service.Options{Logger: quiet, Tasks: map[string]timings.Kind{"refund.create": kindTimings}}
+		if !d.sequential {
 			options.Approvals = must.Value(approvals.New(ctx, gate, rule))
 		}
 		api := must.Value(service.New(ctx, gate, trustAll, options))
-		t.Cleanup(api.Stop)
+		d.stoppers = append(d.stoppers, api.Stop)
 		balancer.servers = append(balancer.servers, api)
 	}
 	newClient := func(passive bool) *client.Client {
 		options := &client.Options{HTTP: &http.Client{Transport: balancer}, Passive: passive, Logger: quiet}
-		c := must.Value(client.Open("http://127.0.0.1", "token", options, pawl.Handle(p)))
-		t.Cleanup(func() { must.Succeed(t, c.Close()) })
+		c := must.Value(client.Open("http://127.0.0.1", "token", options, d.handler))
+		d.stoppers = append(d.stoppers, func() { must.Succeed(d, c.Close()) })
 		return c
 	}
-	if p.day.sequential {
+	if d.sequential {
 		return keyedJob{Client: newClient(true)}, func() { newClient(false) }
 	}
 	return newClient(false), func() {}
@@ -229,7 +261,7 @@ type provider struct {
 	paid map[int]int
 }
 
-func (p *provider) Timings() timings.Kind { return timings.Kind{PauseAfter: 5} }
+func (p *provider) Timings() timings.Kind { return kindTimings }
 
 func (p *provider) faultOf(r refund) fault {
 	if time.Now().Before(p.repairAt) && p.day.isAffected(r.Number) {
