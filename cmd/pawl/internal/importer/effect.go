@@ -55,8 +55,3 @@ func newEffect(r *row, known driver.Known, d rules.ImportDecision) effect {
 }
 
 func (r *row) changesStore() bool { return r.effect.writes || r.effect.erases }
-
-// needsFlag reports whether r may be imported only with --ids-never-reused.
-func (r *row) needsFlag() bool {
-	return r.effect.isIncomplete || r.changesStore() && r.effect.mayBeAnotherAction
-}
