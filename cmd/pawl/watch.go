@@ -103,7 +103,11 @@ func (w *watcher) printStatus(format string, args ...any) {
 func (w *watcher) connectAndPoll(ctx context.Context) error {
 	f := w.withMCPDefaults()
 	if f.isUnset() {
-		w.printStatus("Waiting for pawl mcp to create its store. Press Ctrl-C to stop.")
+		status := "Waiting for pawl mcp to create its store. Press Ctrl-C to stop."
+		if hasToken() {
+			status += " Warning: " + unusedTokenWarning + "."
+		}
+		w.printStatus(status)
 		return nil
 	}
 	return f.withBackend(ctx, func(b backend) error {

@@ -221,8 +221,26 @@ func TestCallStaysARetryIfNoRuleHasApprovers(t *testing.T) {
 		w.setTool(nil)
 		w.call("succeeded", "credit", `{"amount":6}`)
 		w.call("succeeded", "credit", `{"amount":7}`)
-		w.equal("the same call after another", w.call("succeeded", "credit", `{"amount":6}`).replayed, true)
+		r = w.call("succeeded", "credit", `{"amount":6}`)
+		w.equal("the same call after another", r.replayed, true)
+		w.wantText(r.text, "nothing ran now", "may have undone it", againArgument)
+		w.wantNoText(r.text, "rule")
+		w.equal("the advised call", w.call("succeeded", "credit", withRerun(r.id, `{"amount":6}`)).replayed, false)
 	})
+}
+
+func TestReplayedErrorSaysThatNothingRan(t *testing.T) {
+	for status, errorMeansFailed := range map[string][]string{needsReconciliation: nil, "failed": {"credit"}} {
+		withFixture(t, func(w *fixture) {
+			w.options.ErrorMeansFailed = errorMeansFailed
+			w.respond(toolError("2 tests failed"), nil)
+			first, second := w.call(status, "credit", smallCredit), w.call(status, "credit", smallCredit)
+			w.equal("the first call's pawl/repeat", first.replayed, false)
+			w.wantNoText(first.text, "nothing ran")
+			w.equal("the second call's pawl/repeat", second.replayed, true)
+			w.wantText(second.text, "nothing ran now", "2 tests failed", againArgument)
+		})
+	}
 }
 
 func TestApproverIsWarnedOfSameCallFromAnotherDirectory(t *testing.T) {
