@@ -20,6 +20,11 @@ const lostResponse = "the tool may have run, but its response was lost or came t
 // errNoAnswer ends a call whose tool requested input from the client, and didn't get it in time.
 var errNoAnswer = errors.New(rules.ToolQuestion)
 
+// errBackedOut ends a call whose user has declined a question that they had answered before. All versions recognize the
+// start of its text.
+var errBackedOut = errors.New(rules.ToolDeclined + "nothing, because Pawl ended the call with a question unanswered; " +
+	"the tool may have acted on the user's earlier answers")
+
 // A callResult is the final response or error of one tool call, which can span several MCP requests.
 type callResult struct {
 	result jsontext.Value
@@ -147,6 +152,8 @@ func (h *Holder) classifyResult(j *job, calledBefore bool, res callResult) api.O
 		return newOutcome(api.NeedsReconciliation, reasonForRPCError(rpcErr))
 	case errors.Is(res.err, errNoAnswer):
 		return newOutcome(api.NeedsReconciliation, rules.ToolQuestion)
+	case errors.Is(res.err, errBackedOut):
+		return newOutcome(api.NeedsReconciliation, errBackedOut.Error())
 	case res.err != nil && matchesAny(j.tool, h.options.Idempotent...):
 		return newOutcome(api.Unknown, lostResponse)
 	case res.err != nil:
