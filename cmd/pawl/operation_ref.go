@@ -90,8 +90,14 @@ func (ref callerOperationRef) findHistory(ctx context.Context, b backend) (api.H
 
 func (ref callerOperationRef) findHistoryOfGrant(ctx context.Context, b backend) (api.History, error) {
 	h, err := ref.operationRef.findHistory(ctx, b)
-	if err != nil || h.Operation.Erased { // an erased operation has no caller, and is final
+	if err != nil {
 		return h, err
+	}
+	if h.Operation.Erased {
+		if ref.For != "" && h.Operation.SettledAt.IsZero() { // only an incomplete import is erased without being final
+			display.Warn("this operation was imported without its details or caller, so --for isn't checked")
+		}
+		return h, nil
 	}
 	if err := checkForFlag(ref.ID, ref.For, h.Operation.Principal); err != nil {
 		return api.History{}, err

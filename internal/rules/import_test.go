@@ -89,3 +89,16 @@ func TestIncompleteImportKeepsNoText(t *testing.T) {
 		}
 	}
 }
+
+func TestResolvingAnIncompleteImport(t *testing.T) {
+	l := exportedAs(driver.Unknown)
+	l.Intent.Details = ""
+	failure := Resolution{Outcome: Outcome{Type: OutcomeFailed}, Reason: "personal", MayStillRun: true}
+	resolved, err := Resolve(importInto(nil, l).Next, failure, importTime)
+	if err != nil || resolved.Next.Reason+resolved.Entries[0].Reason != "" {
+		t.Fatalf("no erasure can remove the reason in %+v: %v", resolved, err)
+	}
+	if again := importInto(&resolved.Next, l); again.Write || again.Problem != "" {
+		t.Errorf("a repeated import gives %+v", again)
+	}
+}
