@@ -31,7 +31,7 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 }
 
 func (p Payments) isUp(ctx context.Context) bool {
-	deadline, _ := ctx.Deadline()
+	deadline, _ := ctx.Deadline() // Pawl always sets one
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
 	read, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+"/refunds?limit=1", nil)
@@ -43,7 +43,8 @@ func (p Payments) isUp(ctx context.Context) bool {
 		return false
 	}
 	defer response.Body.Close()
-	return response.StatusCode < 500
+	_, err = io.Copy(io.Discard, response.Body) // so that the connection can be reused
+	return err == nil && response.StatusCode < 500
 }
 
 // A responder is a transport that returns only a status.
