@@ -52,6 +52,7 @@ type EligibleApprover struct {
 // A surveyor simulates the approvals that one configuration makes possible.
 type surveyor struct {
 	desk         *desk.Desk
+	simulate     func(r desk.ResolvedRule, tenant string) *desk.Simulation
 	newSession   func(service.Credential) *access.Session
 	auth         *authState
 	people       []desk.ListedUser
@@ -65,6 +66,7 @@ func (p *process) newSurveyor() surveyor {
 	gates := internalAPI.Gates.WithDesk(p.approvals) // in pawl check, the API is built without approvals
 	s := surveyor{
 		desk:       p.desk(),
+		simulate:   p.desk().Simulate,
 		newSession: func(c service.Credential) *access.Session { return gates.NewSession(internalAPI.Convert(c)) },
 		auth:       p.auth.Load(),
 		directOnly: !p.latestConfig.HasApprovers(),
@@ -193,7 +195,7 @@ func (s surveyor) countApprovals(r desk.ResolvedRule, paths []approvalPath, requ
 		if maxApprovals == required {
 			break
 		}
-		sim := s.desk.Simulate(r, tenant)
+		sim := s.simulate(r, tenant)
 		for _, path := range paths {
 			// Keep using a path until its approvals stop counting, because it can represent many users.
 			for more := path.AnyTenant || slices.Contains(path.Tenants, tenant); more &&

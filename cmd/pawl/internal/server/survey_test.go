@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
@@ -227,6 +228,33 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
 		must.Succeed(d, p.reload(t.Context(), d.load(strings.Replace(base, "5 USD", "6 USD", 1))))
 		if scrape(p) != first {
 			t.Error("the fingerprint has a rule that applies only after a restart")
+		}
+	})
+}
+
+func TestSurveyTriesACredentialOnlyInItsTenants(t *testing.T) {
+	const tenants = 20
+	d := deploy(t)
+	var lines string
+	for n := range tenants {
+		for name, fields := range map[string]string{
+			"worker": "rights: [execute, on_behalf], tenants: [t%d]",
+			"lead":   "rights: [approve], principal: bob, tenant: t%d",
+			"office": "rights: [approve, on_behalf], tenants: [t%d]",
+			"mailer": "rights: [approve, on_behalf], kinds: [mail%d]",
+		} {
+			lines += d.token(fmt.Sprint(name, n), fmt.Sprintf(fields, n))
+		}
+	}
+	d.withServer(lines+"approvals: [{kind: pay}]", func(p *process) {
+		s, simulations := p.newSurveyor(), 0
+		s.simulate = func(r desk.ResolvedRule, tenant string) *desk.Simulation {
+			simulations++
+			return s.desk.Simulate(r, tenant)
+		}
+		rule, _ := s.surveyRule(p.desk().ResolvedRules()[0])
+		if len(rule.Approvers) != 2*tenants || simulations > 4*tenants {
+			t.Errorf("%d simulations found %d approvers", simulations, len(rule.Approvers))
 		}
 	})
 }
