@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -130,6 +131,24 @@ func TestBodyIsHashedOnceForAllSignatures(t *testing.T) {
 		h := http.Header{name: {value}, "Webhook-Id": {"1"}, "Webhook-Timestamp": {now}}
 		if n := testing.AllocsPerRun(5, func() { err = verify(h, []byte("{}")) }); err == nil || n > 2*signatures {
 			t.Errorf("%s: %v allocations, error %v", name, n, err)
+		}
+	}
+}
+
+func TestPlainHMACAcceptsAnyOfSeveralSignatures(t *testing.T) {
+	const header, body = "X-Mollie-Signature", `{"id":1}`
+	verify, err := webhook.Signature(header, "new")
+	if err != nil {
+		t.Fatal(err)
+	}
+	right, wrong := fmt.Sprintf("sha256=%x", mac("new", body)), fmt.Sprintf("sha256=%x", mac("old", body))
+	for _, values := range [][]string{
+		{right, wrong}, {wrong, right}, {"", right}, {wrong}, {""}, {wrong, wrong}, {wrong, "", "sha256="},
+	} {
+		for _, sent := range [][]string{values, {strings.Join(values, ",")}, {strings.Join(values, ", ")}} {
+			if err := verify(http.Header{header: sent}, []byte(body)); (err == nil) != slices.Contains(values, right) {
+				t.Errorf("%q: got the error %v", sent, err)
+			}
 		}
 	}
 }

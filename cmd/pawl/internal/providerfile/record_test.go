@@ -223,3 +223,19 @@ func TestParseTime(t *testing.T) {
 		}
 	}
 }
+
+func TestWebhookKeepsTheFailuresCode(t *testing.T) { // [S2]
+	for code, isKept := range map[string]bool{"lost_or_stolen_card": true, "call the holder at home": false} {
+		for _, settings := range []config.Webhook{{}, explicitWebhook()} {
+			s := newStripeMock(t)
+			s.failFirstCall(hangUp)
+			s.sendWebhook(settings, object{
+				"id": "re_1", "status": "failed", "amount": 2500, "currency": "usd", "payment_intent": "pi_123",
+				"failure_reason": code, "metadata": object{"operation": s.execute("k", "").ID},
+			})
+			if op := s.recoverIn(0); op.Status != pawl.StatusFailed || strings.Contains(op.Reason, code) != isKept {
+				t.Errorf("with the code %q, the operation is %s: %s", code, op.Status, op.Reason)
+			}
+		}
+	}
+}
