@@ -58,6 +58,9 @@ func TestDecliningARepeatedQuestionEndsTheCall(t *testing.T) { // [T8]
 		ended := must.Value(a.respond(second, "decline"))
 		w.equal("the status after a decline", ended.Meta["pawl/status"], "needs_reconciliation")
 		w.wantText(w.lastRequest().Reason, "declined", "unanswered", "may have acted")
+		for _, action := range []string{"accept", "decline"} {
+			w.equal("the replay of "+action, must.Value(a.respond(second, action)).Meta["pawl/repeat"], true)
+		}
 		w.equal("the tool's requests", strings.Join(tool.received.all(), ","), ",d,da")
 		a.retryUntil("succeeded", createTool, interviewArgs)
 	})
