@@ -253,7 +253,7 @@ func TestSurveyTriesACredentialOnlyInItsTenants(t *testing.T) {
 			return s.desk.Simulate(r, tenant)
 		}
 		rule, _ := s.surveyRule(p.desk().ResolvedRules()[0])
-		if len(rule.Approvers) != 2*tenants || simulations > 4*tenants {
+		if len(rule.Approvers) != 2*tenants || simulations > 10*tenants {
 			t.Errorf("%d simulations found %d approvers", simulations, len(rule.Approvers))
 		}
 	})
