@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +14,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/worker"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // If the outcome can't be recorded, the error includes it, and doesn't imply that nothing ran.
@@ -44,6 +49,26 @@ func TestRun_OnlyApprovedDetailsGetVariables(t *testing.T) {
 		env = slices.DeleteFunc(env, func(v string) bool { return !strings.Contains(strings.ToUpper(v), "_DETAIL_") })
 		if strings.Join(env, " ") != want || (omitted == 2) != ignoresCase {
 			t.Errorf("ignoring case %t: got %q, and %d omitted", ignoresCase, env, omitted)
+		}
+	}
+}
+
+func TestOnlyWindowsPowerShellsUTF16IsDecoded(t *testing.T) {
+	const mark, text, lineEnd = "\xff\xfe", "r\x00\xe9\x00", "\r\x00\n\x00"
+	for written, want := range map[string]string{
+		mark + text + lineEnd:                  "ré",
+		mark + text + lineEnd + text + lineEnd: "ré\r\nré",
+		mark + lineEnd:                         "",
+
+		mark:                 mark,
+		mark + text:          mark + text,
+		text + lineEnd:       text + lineEnd,
+		mark + "x" + lineEnd: mark + "x" + lineEnd,
+	} {
+		path := filepath.Join(t.TempDir(), "result")
+		must.Succeed(t, os.WriteFile(path, []byte(written), 0o600))
+		if got := readResultFile(path, io.ReadAll); string(got) != want {
+			t.Errorf("%q is read as %q, want %q", written, got, want)
 		}
 	}
 }

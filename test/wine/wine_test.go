@@ -1,3 +1,5 @@
+//go:build unix
+
 package wine
 
 import (
@@ -11,8 +13,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
@@ -124,6 +128,8 @@ func TestWindowsBuild(t *testing.T) {
 		"arguments": checkArguments,
 		"timeout":   checkTimeout,
 		"variables": checkVariables,
+		"Ctrl-C":    checkInterrupt,
+		"UTF-16":    checkUTF16Result,
 		"mcp":       checkProxy,
 		"paths":     checkPaths,
 	} {
@@ -140,6 +146,8 @@ func checkOneRunPerKey(m machine) {
 	m.wantText(m.pawl(0, "operations", "--json"), `"cr_1"`)
 	m.write("decline.cmd", "@exit /b 119")
 	m.wantText(m.pawlRun(10, "declined", `.\decline.cmd`), "failed")
+	m.write("broken.cmd", "@cmd /c exit 3 || exit 1\r\n@echo done") // as the manual advises
+	m.pawlRun(9, "broken", `.\broken.cmd`)
 }
 
 func checkArguments(m machine) {
@@ -167,6 +175,33 @@ func checkTimeout(m machine) {
 		m.Errorf("a successful command's process didn't keep running: %v: %s", err, out)
 	}
 	_ = os.Remove(filepath.Join(m.dir, "probe.json")) // the probe may not have written it
+}
+
+func checkInterrupt(m machine) {
+	c := m.command("pawl.exe", "run", "--key", "interrupted", "--for", "ci", "--kind", "k", `.\probe.exe`, "detach")
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	output := bufio.NewReader(must.Value(c.StdoutPipe()))
+	must.Succeed(m, c.Start())
+	m.wantText(must.Value(output.ReadString('\n')), "detached")
+	must.Succeed(m, syscall.Kill(-c.Process.Pid, syscall.SIGINT)) // Wine turns it into Ctrl-C
+	if err := c.Wait(); err == nil {
+		m.Error("the interrupted run succeeded")
+	}
+	if err := m.command("taskkill", "/f", "/im", "probe.exe").Run(); err == nil {
+		m.Error("the command's child has outlived pawl")
+	}
+	must.Succeed(m, os.Remove(filepath.Join(m.dir, "probe.json")))
+}
+
+func checkUTF16Result(m machine) {
+	const written = "\xff\xfeZ\x00o\x00\xeb\x00\r\x00\n\x00" // by 'Zoë' > $env:PAWL_RESULT in Windows PowerShell
+	must.Succeed(m, os.WriteFile(filepath.Join(m.dir, "utf16"), []byte(written), 0o600))
+	m.write("report.cmd", `@copy /b /y utf16 "%PAWL_RESULT%"`+"\r\n@exit %1")
+	m.pawlRun(0, "result", `.\report.cmd`, "0")
+	m.pawlRun(10, "reason", `.\report.cmd`, "119")
+	operations := m.pawl(0, "operations", "--json")
+	m.wantText(operations, `"result": "Zoë"`)
+	m.wantText(operations, `"reason": "Zoë"`)
 }
 
 func checkVariables(m machine) {

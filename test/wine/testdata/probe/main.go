@@ -1,5 +1,6 @@
 // Command probe is the program that the tests start through a batch file. It writes its arguments and Pawl's variables
 // to probe.json. With the first argument "serve", it then runs an MCP server, and with "hang", it never exits.
+// With "detach", it starts a hanging copy that has no console, and hangs too.
 package main
 
 import (
@@ -7,7 +8,11 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/exec"
+	"syscall"
 	"time"
+
+	"golang.org/x/sys/windows"
 )
 
 func main() {
@@ -19,6 +24,14 @@ func main() {
 		log.Fatal(err)
 	}
 	switch os.Args[1] {
+	case "detach":
+		child := exec.Command(os.Args[0], "hang")
+		child.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
+		if err := child.Start(); err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("detached")
+		fallthrough
 	case "hang":
 		time.Sleep(time.Hour)
 	case "serve":
