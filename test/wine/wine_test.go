@@ -146,8 +146,9 @@ func checkOneRunPerKey(m machine) {
 	m.wantText(m.pawl(0, "operations", "--json"), `"cr_1"`)
 	m.write("decline.cmd", "@exit /b 119")
 	m.wantText(m.pawlRun(10, "declined", `.\decline.cmd`), "failed")
-	m.write("broken.cmd", "@cmd /c exit 3 || exit 1\r\n@echo done") // as the manual advises
-	m.pawlRun(9, "broken", `.\broken.cmd`)
+	m.write("steps.cmd", "@cmd /c exit %1\r\n@if %errorlevel% neq 0 exit 1\r\n@exit 0") // the manual's check
+	m.pawlRun(0, "working", `.\steps.cmd`, "0")
+	m.pawlRun(9, "broken", `.\steps.cmd`, "3")
 }
 
 func checkArguments(m machine) {
