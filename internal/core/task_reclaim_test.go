@@ -33,7 +33,7 @@ func admitInEarlierSession(t *testing.T, withPermit bool) (*core.Gate, core.Task
 	return core.Unwrap(gate), task, request
 }
 
-// Released clients would retry a reclaim's ErrNotConfirmed without end.
+// Existing clients would retry a reclaim's ErrNotConfirmed without end.
 func TestReclaim_AnotherSessionIsRefusedAnUnsentAction(t *testing.T) { // [A16]
 	g, _, request := admitInEarlierSession(t, false)
 	for _, attempt := range []string{originalAttempt, "other"} {
