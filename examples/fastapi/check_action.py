@@ -190,8 +190,9 @@ class Checker:
                 self.report(requirement, f"{seen}. It {run.outcome}, so the action could run twice.")
 
     def check_errors(self, requests: int, declined: Mapping[str, Any] | None) -> None:
+        errors: list[int | str] = [CLOSED, 400, 401, 402, 429, 503]
         # Start the error at each request in turn, because an action whose read fails never gets to its call.
-        for spared, error in itertools.product(range(requests), (CLOSED, 400, 401, 402, 429, 503)):
+        for spared, error in itertools.product(range(requests), errors):
             run = self.perform(Fault(instead=error, spared=spared))
             if run.added:
                 break  # the remaining requests follow the call
