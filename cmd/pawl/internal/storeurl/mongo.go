@@ -3,24 +3,12 @@ package storeurl
 import (
 	"cmp"
 	"context"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
-
-// Describe returns the store's location for an operator, without any password.
-func (a Address) Describe() string {
-	if a.Path == "" {
-		return WithoutPasswords(a.URL) + ", schema " + a.Schema
-	}
-	if path, err := filepath.Abs(a.Path); err == nil {
-		return "sqlite:" + path
-	}
-	return "sqlite:" + a.Path
-}
 
 // Mongo reports whether the store is on MongoDB. Schema is then the name of its collection.
 func (a Address) Mongo() bool {

@@ -56,6 +56,17 @@ func Parse(name, schema string) (Address, error) {
 	return Address{URL: name, Schema: cmp.Or(schema, "pawl"), hasDefaultSchema: schema == ""}, nil
 }
 
+// Describe returns the store's location for an operator, without any password.
+func (a Address) Describe() string {
+	if a.Path == "" {
+		return WithoutPasswords(a.URL) + ", schema " + a.Schema
+	}
+	if path, err := filepath.Abs(a.Path); err == nil {
+		return "sqlite:" + path
+	}
+	return "sqlite:" + a.Path
+}
+
 // chosenSchema returns "" for the default schema, so that the store can warn if the URL seems to select another one.
 func (a Address) chosenSchema() string {
 	if a.hasDefaultSchema {
