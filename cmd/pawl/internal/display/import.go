@@ -44,7 +44,8 @@ type Progress struct{ line string }
 // Show updates the line. It shows nothing for a number of rows that takes only a moment.
 func (p *Progress) Show(phase string, done, total int) {
 	const minRows = 1000
-	if line := fmt.Sprintf("%s %d rows: %d%%", phase, total, done*100/total); total >= minRows && line != p.line {
+	line := fmt.Sprintf("%s %d rows: %d%%", phase, total, done*100/total)
+	if total >= minRows && line != p.line {
 		Eprintf("\r%-*s", len(p.line), line)
 		p.line = line
 	}
