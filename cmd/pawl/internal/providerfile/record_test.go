@@ -209,6 +209,22 @@ func TestSampleThatLooksPendingIsReported(t *testing.T) {
 	}
 }
 
+func TestSampleThatLooksFailedIsReported(t *testing.T) {
+	p := must.Value(Load(shippedFiles+"resend-email.yaml", discardWarnings))
+	for body, want := range map[string]bool{
+		`{"id":"1","status":"failed"}`:                     true,
+		`{"id":"1","email":{"state":"DECLINED"}}`:          true,
+		`{"id":"1","status":"canceled"}`:                   false,
+		`{"id":"1","status":"sent","avs_status":"failed"}`: false,
+	} {
+		var warnings string
+		must.Value(p.ReadSample([]byte(body), func(texts ...string) { warnings += strings.Join(texts, "\n") }))
+		if strings.Contains(warnings, "record.status") != want {
+			t.Errorf("%s got the warnings %q", body, warnings)
+		}
+	}
+}
+
 func TestParseTime(t *testing.T) {
 	for _, text := range []string{
 		"1700000000", "1700000000.5", "1700000000999", "2023-11-14T22:13:20Z", "Tue, 14 Nov 2023 23:13:20 +0100",
