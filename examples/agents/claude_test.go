@@ -65,6 +65,21 @@ func fakeClaudeCode(t *testing.T) agent {
 	}
 }
 
+// The hook has no server here, so any other message would show that it tried to request approval.
+func TestClaudeHookRejectsShellTools(t *testing.T) {
+	t.Parallel()
+	python := requireEnv(t, "langgraph") + "/bin/python"
+	for _, tool := range []string{"Bash", "PowerShell", "Monitor"} {
+		hook := command(t, "python", nil, python, "claude_hook.py")
+		hook.Stdin = bytes.NewReader(fmt.Appendf(nil, `{"session_id": "s1", "hook_event_name": "PreToolUse",
+			"tool_name": %q, "tool_use_id": "t1", "tool_input": {"command": "./deploy.sh"}}`, tool))
+		out, err := hook.CombinedOutput()
+		if hook.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), "can't protect a shell tool") {
+			t.Errorf("for %s, the hook ended with %v: %s", tool, err, out)
+		}
+	}
+}
+
 // credit is the tool that Claude Code calls.
 func credit(dir string) error {
 	log, err := os.OpenFile(filepath.Join(dir, "credits.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)

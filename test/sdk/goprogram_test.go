@@ -16,7 +16,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -27,8 +27,7 @@ func TestMain(m *testing.M) {
 		(&goProgram{}).run()
 		return
 	}
-	needtest.IsolateEnvironment()
-	m.Run()
+	os.Exit(pgtest.Main(m))
 }
 
 // goProgram is the Go equivalent of programs/program.py. It converts the Go client's results to the packages' statuses.
