@@ -27,7 +27,7 @@ FIXES = {
     "key": "Send call.key, and nothing else, as the idempotency key. Set idempotent only if the provider deduplicates.",
     "key-lifetime": "Lower keeps_keys_for in the server's configuration to what the provider documents.",
     "retries": "Turn off your client's retries, or send call.key as the idempotency key.",
-    "timeout": "Pass call.timeout to your client.",
+    "timeout": "Give call.timeout to your HTTP client.",
     "refused": "Raise Refused only for a response that the provider documents as final. Let other errors propagate.",
     "not-sent": "Raise NotSent only if no attempt can have reached the provider. Turn off your client's retries.",
     "success": "Check the response, and report a success only if it shows that the action happened.",
@@ -284,7 +284,7 @@ class Checker:
             if run.outcome != PENDING:
                 run.found = read_fields(value.details, self.details)
         else:
-            run.error = TypeError("find must return a dict, a Found, or None")
+            run.error = TypeError("find must return a dict, None, or a Found with an outcome that reads its status")
         return run
 
     def interpret(self, run: Run, record: object) -> str:

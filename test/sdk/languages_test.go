@@ -148,11 +148,11 @@ func (r *harness) testReferenceExamples(t *testing.T) {
 	const pythonBilling = `
 from types import SimpleNamespace
 class billing:
-    refund = lambda key, order, amount: SimpleNamespace(id="re_17", status="succeeded")
+    refund = lambda key, order, amount, timeout: SimpleNamespace(id="re_17", status="succeeded")
 `
 	const typescriptBilling = `
 declare const billing: {
-  refund(key: string, order: string, amount: string): Promise<{ id: string; status: string }>;
+  refund(key: string, order: string, amount: string, signal: AbortSignal): Promise<{ id: string; status: string }>;
   find(key: string, signal: AbortSignal): Promise<{ id: string; status: string; order: string; amount: string } | undefined>;
 };
 `

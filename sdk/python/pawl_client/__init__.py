@@ -6,6 +6,15 @@ doesn't run the action twice.
 
     pawl = Pawl()
 
+    def outcome_of_refund(record):  # reads what refund and find_refund return
+        if record["status"] == "succeeded":
+            return Done(record["id"])
+        if record["status"] == "failed":
+            return Refused("the refund failed")
+        if record["status"] == "pending":
+            return Pending(record["id"])
+        return None  # an unexpected status leaves the outcome unknown
+
     @pawl.action("refund.create", find=find_refund, outcome=outcome_of_refund)
     def refund(call, order, amount): ...
 

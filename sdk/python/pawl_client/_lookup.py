@@ -31,6 +31,6 @@ def look_up_in_time(
         return future.result()
     future.add_done_callback(finish_late)
     reason = "find didn't return in time"
-    advice = "each attempt can leak a thread, unless you pass call.timeout to everything that find waits for"
+    advice = "each attempt can leak a thread, unless you give call.timeout to the HTTP client and to any other wait"
     log.warning("pawl: operation %s: %s; %s", task.id, reason, advice)
     return Lookup(outcome("error", reason))

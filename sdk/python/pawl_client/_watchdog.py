@@ -51,7 +51,7 @@ class Watchdog:
                 if stopwatch.elapsed() > call.timeout + OVERRUN_GRACE and self._calls.pop(stopwatch, False):
                     self._log.warning(
                         "pawl: operation %s: the action is still running after its timeout, and Pawl keeps waiting; "
-                        "pass call.timeout to everything that it waits for",
+                        "give call.timeout to the HTTP client and to any other wait",
                         call.key,
                     )
             with self._lock:

@@ -111,6 +111,11 @@ class RecordsTest(ServerTestCase):
         for value in ("re_1", {"id": "order_1", "status": "canceled"}):
             self.assertEqual(parse_found("refund.create", Found(details, value)).status, "succeeded")
 
+    def test_all_advice_to_return_a_found_asks_for_outcome(self) -> None:
+        for record in ({"id": "re_1"}, "re_1", SimpleNamespace(to_dict=None)):
+            with self.assertRaisesRegex(Invalid, "a Found.*outcome= option.*failed or pending record counts as done"):
+                parse_found("refund.create", record)
+
     def test_lookup_fails_if_reading_to_dict_raises(self) -> None:
         with self.assertRaisesRegex(Invalid, "return a dict or a Found"):
             parse_found("refund.create", type("Attributes", (), {"__getattr__": {}.__getitem__})())

@@ -4,6 +4,13 @@
 // approval. The function runs in your process. The Pawl server stores the approval and the outcome, so that a retry
 // with the same ID doesn't run the action twice.
 //
+//   function outcome(record: RefundRecord) { // reads what createRefund and findRefund return
+//     if (record.status === "succeeded") return new Done(record.id);
+//     if (record.status === "failed") return new Refused("the refund failed");
+//     if (record.status === "pending") return new Pending(record.id);
+//     return undefined; // an unexpected status leaves the outcome unknown
+//   }
+//
 //   const pawl = new Pawl();
 //   const refund = pawl.action("refund.create", { details: Details, perform: createRefund, find: findRefund, outcome });
 //   const result = await refund.ask("refund-17", { order: "17", amount: "250.00" }, { user: "alice" });

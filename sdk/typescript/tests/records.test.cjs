@@ -70,6 +70,13 @@ test("find checks the encoded status before the details", async () => {
   }
 });
 
+test("all advice to return a Found asks for outcome", async () => {
+  for (const record of [{ id: "re_1" }, "re_1"]) {
+    const { outcome } = await lookUpRecord("refund.create", record);
+    assert.match(outcome.reason, /a Found.*outcome option.*failed or pending record counts as done/);
+  }
+});
+
 test("a lookup fails if a refund's status is unreadable", async () => {
   const throwing = (name, fields) => Object.defineProperty({ amount: 5, ...fields }, name, { get: assert.fail });
   for (const record of [
