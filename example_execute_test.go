@@ -13,7 +13,7 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// These examples use Credit and Billing from example_test.go.
+// These examples use Credit, Billing, and outcomeOf from example_test.go.
 
 // The agent gets the approval as a signed token, and sends it with the request.
 func ExampleGate_IssueToken() {
@@ -84,8 +84,8 @@ func ExampleExecuteFunc() {
 	for range 2 {
 		op, err := pawl.ExecuteFunc(ctx, gate, request,
 			func(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
-				id, err := api.CreateCredit(ctx, c.OperationID, c.Intent.Account, c.Intent.Amount)
-				return pawl.Succeeded(id), err
+				record, err := api.CreateCredit(ctx, c.OperationID, c.Intent.Account, c.Intent.Amount)
+				return outcomeOf(record), err // outcomeOf reads the provider's status
 			})
 		fmt.Println(op.Status, op.Result, err)
 	}

@@ -24,40 +24,63 @@ type Refund struct {
 // Kind names the type of action. It selects the handler.
 func (Refund) Kind() string { return "refund.create" }
 
+// Record is a refund as the provider describes it.
+type Record struct {
+	ID        string `json:"id"`
+	Reference string `json:"reference"`
+	OrderID   string `json:"order_id"`
+	Amount    string `json:"amount"`
+	Status    string `json:"status"`
+}
+
+// outcomeOf reads the provider's status, because a response without an error can be a failed or pending refund.
+func outcomeOf(r Record) pawl.Outcome {
+	switch r.Status {
+	case "succeeded":
+		return pawl.Succeeded(r.ID)
+	case "failed":
+		return pawl.Failed("the refund failed")
+	case "pending":
+		return pawl.Pending(r.ID)
+	}
+	return pawl.Outcome{} // an unexpected status leaves the outcome unknown
+}
+
 // Payments is the handler: the code that calls the provider. Here, each refund is a file.
 type Payments struct{}
 
-// Perform makes the refund. Send c.OperationID to your provider as the idempotency key.
+// Perform makes the refund. c.OperationID identifies it at the provider.
 func (Payments) Perform(_ context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
-	record, err := json.Marshal(c.Intent)
+	r := Record{ID: "re_" + c.Intent.Order, OrderID: c.Intent.Order, Amount: c.Intent.Amount, Status: "succeeded"}
+	data, err := json.Marshal(r)
 	if err != nil {
 		return pawl.Outcome{}, err
 	}
-	if err := os.WriteFile(c.OperationID+".refund", record, 0o600); err != nil {
+	if err := os.WriteFile(c.OperationID+".refund", data, 0o600); err != nil {
 		return pawl.Outcome{}, err // after an error, the outcome is unknown
 	}
-	fmt.Println("provider: refunded", c.Intent.Amount, "for order", c.Intent.Order)
+	fmt.Println("provider: refunded", r.Amount, "for order", r.OrderID)
 	if os.Getenv("CRASH") != "" {
 		os.Exit(1) // the refund is made, and Pawl hasn't recorded that
 	}
-	return pawl.Succeeded("re_" + c.Intent.Order), nil
+	return outcomeOf(r), nil
 }
 
-// Find is the lookup. After a crash, it returns the refund that the provider has under the idempotency key.
+// Find is the lookup. After a crash, it returns the provider's refund, which Pawl compares with the requested one.
 func (Payments) Find(_ context.Context, c pawl.Call[Refund]) (Refund, pawl.Outcome, error) {
-	record, err := os.ReadFile(c.OperationID + ".refund")
+	data, err := os.ReadFile(c.OperationID + ".refund")
 	if errors.Is(err, fs.ErrNotExist) {
 		return Refund{}, pawl.Absent(), nil
 	}
 	if err != nil {
 		return Refund{}, pawl.Outcome{}, err
 	}
-	var found Refund
-	if err := json.Unmarshal(record, &found); err != nil {
+	var r Record
+	if err := json.Unmarshal(data, &r); err != nil {
 		return Refund{}, pawl.Outcome{}, err
 	}
-	fmt.Println("provider: found the refund for order", found.Order)
-	return found, pawl.Succeeded("re_" + found.Order), nil
+	fmt.Println("provider: found the refund for order", r.OrderID)
+	return Refund{Order: r.OrderID, Amount: r.Amount}, outcomeOf(r), nil
 }
 
 func main() {
@@ -79,7 +102,8 @@ func run(refund Refund) error {
 		return err
 	}
 	defer store.Close()
-	gate, err := pawl.New(ctx, store, &pawl.Config{StrictNames: true}, pawl.Handle(Payments{}))
+	handler := pawl.Handle(Payments{})
+	gate, err := pawl.New(ctx, store, &pawl.Config{StrictNames: true}, handler)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,9 @@ func TestPageHasTheProgram(t *testing.T) {
 	if !strings.Contains(pagetest.Read(t, page), "```go\n"+program+"```") {
 		t.Error("the page's program differs from main.go")
 	}
+	if !strings.Contains(pagetest.Read(t, page), "```go\n"+pagetest.Read(t, "provider.go")+"```") {
+		t.Error("the page's HTTP handler differs from provider.go")
+	}
 }
 
 func TestRetryStepWorks(t *testing.T) {

@@ -76,7 +76,8 @@ func newMachine(t *testing.T) machine {
 
 func (m machine) testPythonPage(t *testing.T) {
 	r := &docRunner{terminal: m.newTerminal(t, "*.whl"), click: postForm}
-	r.follow(readPage(r.terminal, "quickstarts/python.md"))
+	simulated, rest, _ := strings.Cut(readPage(r.terminal, "quickstarts/python.md"), "\n## Call a real provider")
+	r.follow(simulated + readPage(r.terminal, "guides/django.md") + rest)
 }
 
 func (m machine) testTypeScriptPage(t *testing.T) {

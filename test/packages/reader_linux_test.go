@@ -21,7 +21,7 @@ type docRunner struct {
 
 	port       string // for the page's service
 	services   []*job
-	export     string // the line that the development server printed
+	export     string // the command that sets the development server's URL and token
 	signInURL  string // its link
 	requestURL string // the last link to a request
 	commands   int    // how many have run
@@ -124,9 +124,13 @@ func (r *docRunner) serve(line string) (output string) {
 	r.Helper()
 	server := r.start("exec " + line + " --listen 127.0.0.1:0")
 	r.services = append(r.services, server)
-	r.await(server, "The store is")
+	r.await(server, "/sign-in")
 	output = server.output()
-	r.export = regexp.MustCompile(`export .*`).FindString(output)
+	printed := regexp.MustCompile(`(?m)^url +(\S+)\ntoken +(\S+)`).FindStringSubmatch(output)
+	if printed == nil {
+		r.Fatalf("the server printed no URL and token:\n%s", output)
+	}
+	r.export = "export PAWL_SERVER=" + printed[1] + " PAWL_TOKEN=" + printed[2]
 	r.signInURL = regexp.MustCompile(`http://\S+/sign-in\S+`).FindString(output)
 	return output
 }

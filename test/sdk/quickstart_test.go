@@ -1,55 +1,197 @@
 package sdk
 
 import (
+	"encoding/json"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// TestQuickstartsRunOnceWithoutApproval puts the lines of "Run an action at most once" into the programs of the
-// packages' quickstarts. Each program crashes after its refund, and then recovers.
-func TestQuickstartsRunOnceWithoutApproval(t *testing.T) {
-	t.Parallel()
-	s := requireTools(t)
-	project, binary := s.newProject(t), releasedtest.BuildCurrent(t)
-	firstBlock := func(page, language string) string {
-		block := regexp.MustCompile("(?ms)^( *)```" + language + "\n(.*?)^ *```").
-			FindStringSubmatch(read(t, "../../docs/quickstarts/"+page))
-		return regexp.MustCompile("(?m)^"+block[1]).ReplaceAllString(block[2], "")
-	}
-	for _, l := range []struct{ page, language, file, interpreter string }{
-		{page: "python.md", language: "python", file: "first.py", interpreter: s.python},
-		{page: "typescript.md", language: "ts", file: "first.mjs", interpreter: s.node}, // it has no type annotations
-	} {
-		t.Run(l.language, func(t *testing.T) {
-			t.Parallel()
-			program := firstBlock(l.page, l.language)
-			ask := regexp.MustCompile(`\S.*refund\.ask\(.*\n`).FindString(program)
-			program = strings.Replace(program, ask, firstBlock("at-most-once.md", l.language), 1)
-			file, dir := filepath.Join(project, l.file), t.TempDir()
-			must.Succeed(t, os.WriteFile(file, []byte(program), 0o600))
-			kinds := map[string]kindConfig{"refund.create": {rule: "none", shortLease: true}, "unused": {}}
-			server := must.Value(newServer(t.Context(), binary, t.TempDir(), kinds))
-			defer server.kill()
-			env := []string{"PAWL_SERVER=" + server.url(), "PAWL_TOKEN=" + appToken}
+// A quickstart is a page's program without approval, with the page's HTTP code. Before the page's code runs, the
+// program opens a connection to the provider, as an earlier refund would.
+type quickstart struct {
+	name        string
+	command     []string
+	needsServer bool
+}
 
-			crash := exec.CommandContext(t.Context(), l.interpreter, file)
-			crash.Dir, crash.Env = dir, append(s.env(), append(env, "CRASH=1")...)
-			if out, err := crash.CombinedOutput(); err == nil || crash.ProcessState.Exited() {
-				t.Fatalf("the program wasn't killed: %v\n%s", err, out)
-			}
-			if out := s.run(t, dir, append(env, "WAIT=120"), l.interpreter, file); !strings.Contains(out, "Done: ") {
-				t.Errorf("after the crash, the program prints\n%s", out)
-			}
-			if refunds := read(t, filepath.Join(dir, "refunds.txt")); strings.Count(refunds, "\n") != 1 {
-				t.Errorf("the provider has these refunds:\n%s", refunds)
-			}
+// quickstartRunner runs quickstarts concurrently, each with its own store and ledger, and with the default timings.
+type quickstartRunner struct {
+	tools
+	binary string
+}
+
+// TestQuickstartsSurviveProviderFaults mostly waits for leases and timeouts, so its subtests overlap, regardless of
+// -parallel. Each starts when the previous one has called its provider, which keeps a small machine responsive.
+func TestQuickstartsSurviveProviderFaults(t *testing.T) {
+	t.Parallel()
+	r := quickstartRunner{tools: requireTools(t), binary: releasedtest.BuildCurrent(t)}
+	project := r.newProject(t)
+	goProvider := manualBlock(t, "quickstarts/at-most-once.md", "type HTTPPayments")
+	programs := []quickstart{buildGoQuickstart(t, goProvider), r.savePython(t, project), r.buildTypeScript(t, project)}
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	start := func(q quickstart, fault ledgerFault, wantPayments int) {
+		l := &ledger{fault: fault, called: make(chan struct{})}
+		ended := make(chan struct{})
+		running.Go(func() {
+			defer close(ended)
+			t.Run(q.name+"/"+fault.name, func(t *testing.T) { r.testFault(t, q, l, wantPayments) })
 		})
+		select {
+		case <-l.called:
+		case <-ended:
+		}
 	}
+	for _, fault := range ledgerFaults() {
+		wantPayments := 1
+		if fault.status == "failed" {
+			wantPayments = 0
+		}
+		for _, q := range programs {
+			start(q, fault, wantPayments)
+		}
+	}
+	// This shows that the ledger provokes net/http's retry.
+	resending := buildGoQuickstart(t, strings.Replace(goProvider, "request.GetBody = nil", "", 1))
+	resending.name = "Go pays twice with GetBody"
+	start(resending, droppedConnection(), 2)
+}
+
+func (r quickstartRunner) testFault(t *testing.T, q quickstart, l *ledger, wantPayments int) {
+	provider := httptest.NewServer(l)
+	t.Cleanup(provider.Close)
+	dir := t.TempDir()
+	env := []string{"PROVIDER_URL=" + provider.URL}
+	if q.needsServer {
+		env = append(env, r.startDevServer(t, dir)...)
+	}
+	newProgram := func() *exec.Cmd {
+		program := exec.CommandContext(t.Context(), q.command[0], q.command[1:]...)
+		program.Args = append(program.Args, "17", amount)
+		program.Dir = dir
+		program.Env = append(r.env(), env...)
+		return program
+	}
+	if l.fault.kill {
+		killDuringCall(t, newProgram(), l)
+	}
+	out, err := newProgram().CombinedOutput() // Go's program exits with 1 after a failed refund
+	t.Logf("the program ended with %v, and printed:\n%s", err, out)
+
+	if got := l.payments(); got != wantPayments {
+		t.Errorf("the ledger has %d payments, want %d", got, wantPayments)
+	}
+	if l.fault.reuse && !l.wasReused {
+		t.Error("the call didn't reuse the open connection")
+	}
+	if printed := regexp.MustCompile("(Done:|succeeded) " + refundID).Match(out); printed != (wantPayments > 0) {
+		t.Error("the program's output contradicts the ledger")
+	}
+	wantStatus := "succeeded"
+	if wantPayments == 0 {
+		wantStatus = "failed"
+	}
+	r.checkSettledWithoutOperator(t, dir, wantStatus)
+}
+
+func killDuringCall(t *testing.T, program *exec.Cmd, l *ledger) {
+	must.Succeed(t, program.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- program.Wait() }()
+	select {
+	case <-l.called:
+		must.Succeed(t, program.Process.Kill())
+		<-ended
+	case err := <-ended:
+		t.Fatalf("the program ended without a call: %v", err)
+	}
+}
+
+// checkSettledWithoutOperator checks the only operation of the store in dir.
+func (r quickstartRunner) checkSettledWithoutOperator(t *testing.T, dir, wantStatus string) {
+	store := []string{"PAWL_STORE=sqlite:pawl.db"}
+	var list struct{ Operations []struct{ ID, Status string } }
+	must.Succeed(t, json.Unmarshal([]byte(r.run(t, dir, store, r.binary, "operations", "--json")), &list))
+	if len(list.Operations) != 1 || list.Operations[0].Status != wantStatus {
+		t.Fatalf("the store has %v, want one operation that has %s", list.Operations, wantStatus)
+	}
+	history := r.run(t, dir, store, r.binary, "history", list.Operations[0].ID)
+	if strings.Contains(history, "needs_reconciliation") {
+		t.Errorf("the operation was escalated:\n%s", history)
+	}
+}
+
+// startDevServer serves a new store in dir until the test ends, and returns the variables for its clients.
+func (r quickstartRunner) startDevServer(t *testing.T, dir string) []string {
+	server := exec.CommandContext(t.Context(), r.binary,
+		"serve", "--dev", "--json", "--store", "sqlite:pawl.db", "--listen", "127.0.0.1:0")
+	server.Dir = dir
+	server.Env = []string{"HOME=" + dir}
+	out := must.Value(server.StdoutPipe())
+	must.Succeed(t, server.Start())
+	t.Cleanup(func() { _ = server.Wait() }) // the end of the test's context kills it
+	var printed struct{ URL, Token string }
+	must.Succeed(t, json.NewDecoder(out).Decode(&printed))
+	return []string{"PAWL_SERVER=" + printed.URL, "PAWL_TOKEN=" + printed.Token}
+}
+
+func buildGoQuickstart(t *testing.T, provider string) quickstart {
+	const page = "quickstarts/at-most-once.md"
+	const connect = `package main
+import ("net/http"; "os")
+func init() { http.Get(os.Getenv("PROVIDER_URL")) }`
+	removed, added, _ := strings.Cut(strings.TrimPrefix(manualBlock(t, page, "PROVIDER_URL"), "-"), "\n+")
+	program := strings.Replace(manualBlock(t, page, "func main()"), removed, added, 1)
+
+	dir := t.TempDir()
+	binary := filepath.Join(dir, "refunds")
+	needtest.DependOnSource(t)
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary)
+	for name, text := range map[string]string{"main.go": program, "provider.go": provider, "connect.go": connect} {
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		build.Args = append(build.Args, filepath.Join(dir, name))
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return quickstart{name: "Go", command: []string{binary}}
+}
+
+// savePageFiles saves the three files of the Python or TypeScript quickstart, and the given script as "start".
+func savePageFiles(t *testing.T, page, project, extension, start string) {
+	for name, text := range map[string]string{
+		"provider": manualBlock(t, page, "PROVIDER_URL"),
+		"refunds":  manualBlock(t, page, "pawl.action("),
+		"once":     manualBlock(t, page, "refund.once("),
+		"start":    start,
+	} {
+		must.Succeed(t, os.WriteFile(filepath.Join(project, name+extension), []byte(text), 0o600))
+	}
+}
+
+func (r quickstartRunner) savePython(t *testing.T, project string) quickstart {
+	savePageFiles(t, "quickstarts/python.md", project, ".py", `import provider
+provider.client.get("/")
+import once`)
+	return quickstart{name: "Python", command: []string{r.pinnedPython, project + "/start.py"}, needsServer: true}
+}
+
+func (r quickstartRunner) buildTypeScript(t *testing.T, project string) quickstart {
+	savePageFiles(t, "quickstarts/typescript.md", project, ".mts", `import "./refunds.mjs";
+await fetch(String(process.env.PROVIDER_URL));
+await import("./once.mjs");`)
+	r.run(t, project, nil, filepath.Join(r.nodeModules, ".bin/tsc"), "--strict", "--module", "nodenext",
+		"--skipLibCheck", "--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "start.mts")
+	return quickstart{name: "TypeScript", command: []string{r.node, project + "/start.mjs"}, needsServer: true}
 }
