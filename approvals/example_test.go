@@ -22,7 +22,7 @@ func (Refund) Kind() string { return "refund.create" }
 type Payments struct{}
 
 func (Payments) Perform(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {
-	return pawl.Succeeded("re_1"), nil
+	return pawl.Succeeded("re_1"), nil // with a provider, read its status, as package pawl's example does
 }
 
 // Alice requests a refund, Bob approves it, and Alice runs it.

@@ -28,7 +28,7 @@ type Billing struct{}
 
 func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	fmt.Println("credit", c.Intent.Amount, "to", c.Intent.Account)
-	return pawl.Succeeded("cr_1"), nil
+	return pawl.Succeeded("cr_1"), nil // with a provider, read its status, as package pawl's example does
 }
 
 // A supervisor approves a credit, and the caller gets the approval as a token.

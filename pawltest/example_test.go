@@ -2,6 +2,7 @@ package pawltest_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -22,11 +23,25 @@ type Transfers struct {
 	made    *atomic.Int64 // the fake bank's count of transfers
 }
 
+// A record is the bank's response.
+type record struct{ ID, Status string }
+
 func (h Transfers) Perform(ctx context.Context, _ pawl.Call[Transfer]) (pawl.Outcome, error) {
-	number, err := pawltest.Call(ctx, h.network, func(context.Context) (int64, error) {
-		return h.made.Add(1), nil
+	r, err := pawltest.Call(ctx, h.network, func(context.Context) (record, error) {
+		return record{ID: fmt.Sprint("tr_", h.made.Add(1)), Status: "succeeded"}, nil
 	})
-	return pawl.Succeeded(number), err // after an error, the outcome is unknown
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch r.Status {
+	case "succeeded":
+		return pawl.Succeeded(r.ID), nil
+	case "failed":
+		return pawl.Failed("the transfer failed"), nil
+	case "pending":
+		return pawl.Pending(r.ID), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
 }
 
 // In your own package, this is a test function, such as TestTransfers.

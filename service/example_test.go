@@ -24,7 +24,7 @@ type Billing struct{}
 
 func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	fmt.Println("billing: credit of", c.Intent.Amount)
-	return pawl.Succeeded("cr_1"), nil
+	return pawl.Succeeded("cr_1"), nil // with a provider, read its status, as package pawl's example does
 }
 
 // A supervisor approves a credit in one request, and an agent applies it in another. Both click twice, and

@@ -24,7 +24,7 @@ func (Credit) Kind() string { return "credit.create" }
 type Billing struct{}
 
 func (Billing) Perform(context.Context, pawl.Call[Credit]) (pawl.Outcome, error) {
-	return pawl.Succeeded("cr_8812"), nil
+	return pawl.Succeeded("cr_8812"), nil // with a provider, read its status, as package pawl's example does
 }
 
 func Example() {

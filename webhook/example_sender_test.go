@@ -58,7 +58,7 @@ func ExampleSender() {
 		Intent: Refund{"1187", "250.00"},
 	}
 	_, err = pawl.ExecuteFunc(ctx, gate, request, func(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {
-		return pawl.Succeeded("re_1"), nil
+		return pawl.Succeeded("re_1"), nil // with a provider, read its status, as package pawl's example does
 	})
 	check(err)
 	fmt.Println(<-received)

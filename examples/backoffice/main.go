@@ -30,11 +30,28 @@ func (Credit) Kind() string { return "credit.create" }
 // Billing is the handler: the code that performs an approved credit.
 type Billing struct{}
 
-// Perform is where you call your provider, with c.OperationID as the idempotency key. It updates no table of
+// Perform calls your provider, with c.OperationID as the idempotency key. It updates no table of
 // the application, because a credit can succeed although Perform never returns. See ledger.go.
-func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
-	log.Printf("billing: credit %q to %q", c.Intent.Amount, c.Intent.Account)
-	return pawl.Succeeded("cr_8812"), nil
+func (Billing) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
+	id, status, err := createCredit(ctx, c.OperationID, c.Intent)
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch status {
+	case "succeeded":
+		return pawl.Succeeded(id), nil
+	case "failed":
+		return pawl.Failed("the credit failed"), nil
+	case "pending":
+		return pawl.Pending(id), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
+}
+
+// createCredit stands in for your provider's client, which sends the idempotency key, and never retries.
+func createCredit(_ context.Context, key string, credit Credit) (id, status string, err error) {
+	log.Printf("billing: credit %q to %q", credit.Amount, credit.Account)
+	return "cr_8812", "succeeded", nil
 }
 
 func main() {

@@ -14,8 +14,25 @@ type Credit struct{ Account, Amount string } // what is approved
 func (Credit) Kind() string { return "credit.create" }
 
 func (Credit) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
-	fmt.Println("billing:", c.Intent) // call your provider here, with c.OperationID as the idempotency key
-	return pawl.Succeeded("cr_8812"), nil
+	id, status, err := createCredit(ctx, c.OperationID, c.Intent)
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch status {
+	case "succeeded":
+		return pawl.Succeeded(id), nil
+	case "failed":
+		return pawl.Failed("the credit failed"), nil
+	case "pending":
+		return pawl.Pending(id), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
+}
+
+// createCredit stands in for your provider's client, which sends the idempotency key, and never retries.
+func createCredit(_ context.Context, key string, credit Credit) (id, status string, err error) {
+	fmt.Println("billing:", credit)
+	return "cr_8812", "succeeded", nil
 }
 
 func main() {

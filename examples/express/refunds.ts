@@ -33,10 +33,11 @@ export async function lookUp(call: Call, path: string) {
   return JSON.parse(body);
 }
 
-export function refundOutcome({ id, status }: BillingRecord): Done<Refund> | Refused | Pending {
+export function refundOutcome({ id, status }: BillingRecord): Done<Refund> | Refused | Pending | undefined {
   if (status === "succeeded") return new Done({ id });
   if (status === "failed") return new Refused("the refund failed");
-  return new Pending(id);
+  if (status === "pending") return new Pending(id);
+  return undefined; // an unexpected status leaves the outcome unknown
 }
 
 // After a redirect or a retry, a connection error wouldn't prove that the provider received nothing. node:http does

@@ -48,8 +48,9 @@ export async function findRefund(call: Call, { payment_intent }: Details): Promi
   return undefined;
 }
 
-export function refundOutcome({ id, status }: Stripe.Refund): Done<Refund> | Refused | Pending {
+export function refundOutcome({ id, status }: Stripe.Refund): Done<Refund> | Refused | Pending | undefined {
   if (status === "succeeded") return new Done({ id });
   if (status === "failed" || status === "canceled") return new Refused("the refund failed");
-  return new Pending(id);
+  if (status === "pending" || status === "requires_action") return new Pending(id);
+  return undefined; // an unexpected status leaves the outcome unknown
 }

@@ -55,9 +55,11 @@ async def look_up(call: Call, path: str) -> Any:
     return response.raise_for_status().json()
 
 
-def refund_outcome(record: dict[str, str]) -> Done[Refund] | Refused | Pending:
+def refund_outcome(record: dict[str, str]) -> Done[Refund] | Refused | Pending | None:
     if record["status"] == "succeeded":
         return Done(Refund(id=record["id"]))
     if record["status"] == "failed":
         return Refused("the refund failed")
-    return Pending(record["id"])
+    if record["status"] == "pending":
+        return Pending(record["id"])
+    return None  # an unexpected status leaves the outcome unknown

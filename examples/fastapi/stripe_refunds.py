@@ -52,9 +52,11 @@ def find_refund(call: Call, payment_intent: str, **_: object) -> stripe.Refund |
     return None
 
 
-def refund_outcome(refund: stripe.Refund) -> Done[dict[str, str]] | Refused | Pending:
+def refund_outcome(refund: stripe.Refund) -> Done[dict[str, str]] | Refused | Pending | None:
     if refund.status == "succeeded":
         return Done({"id": refund.id})
     if refund.status in ("failed", "canceled"):
         return Refused("the refund failed")
-    return Pending(refund.id)
+    if refund.status in ("pending", "requires_action"):
+        return Pending(refund.id)
+    return None  # an unexpected status leaves the outcome unknown

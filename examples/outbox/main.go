@@ -27,9 +27,26 @@ var schema string
 type Payments struct{}
 
 // Perform makes the refund.
-func (Payments) Perform(_ context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
-	log.Printf("refunding %d cents of order %s", c.Intent.Cents, c.Intent.Order)
-	return pawl.Succeeded("re_1"), nil
+func (Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
+	id, status, err := createRefund(ctx, c.OperationID, c.Intent)
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch status {
+	case "succeeded":
+		return pawl.Succeeded(id), nil
+	case "failed":
+		return pawl.Failed("the refund failed"), nil
+	case "pending":
+		return pawl.Pending(id), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
+}
+
+// createRefund stands in for your provider's client, which sends the idempotency key, and never retries.
+func createRefund(_ context.Context, key string, refund Refund) (id, status string, err error) {
+	log.Printf("refunding %d cents of order %s", refund.Cents, refund.Order)
+	return "re_1", "succeeded", nil
 }
 
 func main() {

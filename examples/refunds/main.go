@@ -27,12 +27,23 @@ func (Refund) Kind() string { return "refund.create" }
 
 // Payments performs refunds. Its function calls the payment provider.
 type Payments struct {
-	refund func(ctx context.Context, key, order, amount string) (id string, err error)
+	refund func(ctx context.Context, key, order, amount string) (id, status string, err error)
 }
 
 func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
-	id, err := p.refund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)
-	return pawl.Succeeded(id), err // after an error, the outcome is unknown
+	id, status, err := p.refund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch status {
+	case "succeeded":
+		return pawl.Succeeded(id), nil
+	case "failed":
+		return pawl.Failed("the refund failed"), nil
+	case "pending":
+		return pawl.Pending(id), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
 }
 
 // routes returns the HTTP handler that approves and applies refunds. user returns a request's signed-in user.
@@ -98,7 +109,7 @@ func run(ctx context.Context, address, path string) error {
 
 // callProvider is a stand-in for the payment provider's client. A real client sends the idempotency key with the
 // request.
-func callProvider(_ context.Context, key, order, amount string) (string, error) {
+func callProvider(_ context.Context, key, order, amount string) (id, status string, err error) {
 	log.Printf("payments: refund %s for order %s, key %s", amount, order, key)
-	return "re_" + key[:8], nil
+	return "re_" + key[:8], "succeeded", nil
 }

@@ -1,7 +1,7 @@
 """A fake billing provider that ignores idempotency keys: each call creates a credit."""
 
 
-def create_credit(key: str, account: str, amount: str) -> str:
+def create_credit(key: str, account: str, amount: str) -> dict[str, str]:
     with open("credits.log", "a") as log:
         log.write(f"{amount} to {account}, key {key}\n")
-    return "cr_" + key[:8]
+    return {"id": "cr_" + key[:8], "status": "succeeded"}

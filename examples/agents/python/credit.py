@@ -3,15 +3,25 @@
 import hashlib
 import json
 
-from pawl_client import Call, Invalid, Pawl, Result
+from pawl_client import Call, Done, Invalid, Pawl, Pending, Refused, Result
 
 import billing
 
 pawl = Pawl()
 
 
-@pawl.action("credit.create")
-def credit(call: Call, account: str, amount: str) -> str:
+def credit_outcome(record: dict[str, str]) -> Done[str] | Refused | Pending | None:
+    if record["status"] == "succeeded":
+        return Done(record["id"])
+    if record["status"] == "failed":
+        return Refused("the credit failed")
+    if record["status"] == "pending":
+        return Pending(record["id"])
+    return None  # an unexpected status leaves the outcome unknown
+
+
+@pawl.action("credit.create", outcome=credit_outcome)
+def credit(call: Call, account: str, amount: str) -> dict[str, str]:
     return billing.create_credit(call.key, account, amount)
 
 

@@ -1,7 +1,7 @@
 // The action that the tools request approval for. Requires PAWL_SERVER and PAWL_TOKEN.
 
 import { createHash } from "node:crypto";
-import { Invalid, Pawl, type Result } from "pawl-client";
+import { Done, Invalid, Pawl, Pending, Refused, type Result } from "pawl-client";
 import { z } from "zod";
 import * as billing from "./billing.ts";
 
@@ -16,6 +16,12 @@ export const pawl = new Pawl();
 const credit = pawl.action("credit.create", {
   details: Credit,
   perform: (call, { account, amount }) => billing.createCredit(call.key, account, amount),
+  outcome({ id, status }) {
+    if (status === "succeeded") return new Done(id);
+    if (status === "failed") return new Refused("the credit failed");
+    if (status === "pending") return new Pending(id);
+    return undefined; // an unexpected status leaves the outcome unknown
+  },
 });
 
 /** Asks for approval in the user's name, and creates the credit if it is approved and hasn't run yet. */

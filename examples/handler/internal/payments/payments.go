@@ -43,7 +43,9 @@ func (c Client) send(ctx context.Context, method, key string, body []byte) (r Re
 	}
 	request.Header.Set("Idempotency-Key", key)
 	request.GetBody = nil // otherwise, net/http can send the request twice
-	response, err := http.DefaultClient.Do(request)
+	// After a redirect, a decline or a dial error wouldn't prove that the provider did nothing.
+	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	response, err := client.Do(request)
 	if err != nil {
 		return r, err
 	}

@@ -1,0 +1,43 @@
+package examples
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
+)
+
+// Users copy samples. One that can report only a success records a failed payment as paid.
+func TestSamplesReadTheProvidersStatus(t *testing.T) {
+	block := regexp.MustCompile("(?s)```.*?```")
+	// The upgrade steps show old code, and the hook's provider is a tool that reports failure as an event.
+	exempt := regexp.MustCompile(`upgrade-older-versions|claude_hook|test_|\.test\.`)
+	for _, pattern := range []string{
+		"../README.md", "../docs/*/*.md", "../example*_test.go",
+		"*/main.go", "*/*.py", "*/*.ts", "*/*/*.py", "*/*/*.ts",
+	} {
+		paths := must.Value(filepath.Glob(pattern))
+		if len(paths) == 0 {
+			t.Errorf("nothing matches %s", pattern)
+		}
+		for _, path := range paths {
+			if exempt.MatchString(path) {
+				continue
+			}
+			samples := []string{read(t, path)}
+			if filepath.Ext(path) == ".md" {
+				samples = block.FindAllString(samples[0], -1)
+			}
+			for _, sample := range samples {
+				if strings.Contains(sample, "pawl.Succeeded(") && !strings.Contains(sample, "pawl.Failed(") {
+					t.Errorf("%s has a handler that can't report a failure", path)
+				}
+				if strings.Contains(sample, "pawl.action(") && !strings.Contains(sample, "outcome") {
+					t.Errorf("%s has an action without outcome", path)
+				}
+			}
+		}
+	}
+}
