@@ -18,11 +18,28 @@ type Refund struct {
 
 func (Refund) Kind() string { return "refund.create" }
 
-// Payments is the handler. A real handler would call a payment API.
+// Payments is the handler.
 type Payments struct{}
 
-func (Payments) Perform(context.Context, pawl.Call[Refund]) (pawl.Outcome, error) {
-	return pawl.Succeeded("re_1"), nil // with a provider, read its status, as package pawl's example does
+func (Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
+	id, status, err := createRefund(ctx, c.OperationID, c.Intent)
+	if err != nil {
+		return pawl.Outcome{}, err // after an error, the outcome is unknown
+	}
+	switch status {
+	case "succeeded":
+		return pawl.Succeeded(id), nil
+	case "failed":
+		return pawl.Failed("the refund failed"), nil
+	case "pending":
+		return pawl.Pending(id), nil
+	}
+	return pawl.Outcome{}, nil // an unexpected status leaves the outcome unknown
+}
+
+// createRefund stands in for your provider's client, which sends the idempotency key, and never retries.
+func createRefund(_ context.Context, key string, refund Refund) (id, status string, err error) {
+	return "re_1", "succeeded", nil
 }
 
 // Alice requests a refund, Bob approves it, and Alice runs it.

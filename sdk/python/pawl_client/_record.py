@@ -21,7 +21,7 @@ FAILED = (*GOALS, "failed", "failure", "error")
 PENDING = ("pending", "processing", "in_progress", "queued", "requires_action", "unknown")
 UNREADABLE = "(unreadable)"
 ADVICE = "declare what each status means with the action's outcome= option"
-FOUND_ADVICE = f"with Found(details, record), also {ADVICE}, or a failed or pending record counts as done"
+FOUND_ADVICE = f"with a Found, also {ADVICE}; otherwise, a failed or pending record counts as done"
 REFUND_WORDS = {"refund", "refunds"}
 # Kinds that only concern a refund, such as refund.notify and refund_request.create.
 ABOUT_REFUND = re.compile(r"notif|email|message|receipt|report|review|refunds?[_-]request")

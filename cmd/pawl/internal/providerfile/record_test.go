@@ -214,6 +214,7 @@ func TestSampleThatLooksFailedIsReported(t *testing.T) {
 	for body, want := range map[string]bool{
 		`{"id":"1","status":"failed"}`:                     true,
 		`{"id":"1","email":{"state":"DECLINED"}}`:          true,
+		`{"id":"1","payout_status":"payment_failed"}`:      true,
 		`{"id":"1","status":"canceled"}`:                   false,
 		`{"id":"1","status":"sent","avs_status":"failed"}`: false,
 	} {
