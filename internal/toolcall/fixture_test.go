@@ -27,6 +27,7 @@ import (
 // of up to 20 is auto-approved.
 type fixture struct {
 	*testing.T
+	store   driver.Store
 	gate    *pawl.Gate
 	desk    *approvals.Desk
 	options Options
@@ -41,10 +42,14 @@ type fixture struct {
 }
 
 func withFixture(t *testing.T, test func(*fixture)) {
+	withFixtureOn(t, func(*testing.T) driver.Store { return must.Value(memstore.New(nil)) }, test)
+}
+
+func withFixtureOn(t *testing.T, open func(*testing.T) driver.Store, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &fixture{T: t, toolList: `[{"name": "write"}, {"name": "credit"}]`}
+		w := &fixture{T: t, store: open(t), toolList: `[{"name": "write"}, {"name": "credit"}]`}
 		config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}
-		w.gate = must.Value(pawl.New(t.Context(), must.Value(memstore.New(nil)), config))
+		w.gate = must.Value(pawl.New(t.Context(), w.store, config))
 		defer w.gate.Close()
 		w.setRules(approvals.Rule{Kind: "mcp.credit"})
 		w.options = Options{
