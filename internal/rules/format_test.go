@@ -16,6 +16,10 @@ func TestFormatOfLargeResult(t *testing.T) {
 		`{"size":100000,"sha256":"9192c25b734fcbadbe32dadc28089c60db0e39f90cc20ce2e5733f57261acc0c"}`)
 }
 
+func TestFormatOfSecondStart(t *testing.T) {
+	formattest.WantBytes(t, EffectSecondStart, "found a possible second call")
+}
+
 func TestFormatOfNeverStarted(t *testing.T) {
 	formattest.WantBytes(t, NeverStarted(""), "never started: the time for provider calls is over")
 }

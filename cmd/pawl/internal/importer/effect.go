@@ -14,6 +14,8 @@ type effect struct {
 	writes bool // also true if it adds
 	erases bool
 
+	logsSecondStart bool // this alone leaves the action unchanged
+
 	wasInStore         bool // the store has a record under the ID that no import has added
 	mayBeAnotherAction bool
 	isIncomplete       bool // the added operation lacks its name, details, or caller
@@ -55,3 +57,5 @@ func newEffect(r *row, known driver.Known, d rules.ImportDecision) effect {
 }
 
 func (r *row) changesStore() bool { return r.effect.writes || r.effect.erases }
+
+func (r *row) needsWrite() bool { return r.changesStore() || r.effect.logsSecondStart }

@@ -114,8 +114,14 @@ func importFile(t *testing.T, s driver.Store, file string, kinds ...string) impo
 	if !reflect.DeepEqual(predicted, report) {
 		t.Errorf("the dry run reports %+v, and the import %+v", predicted, report)
 	}
-	if again := run(false); again.Added+again.Updated > 0 {
-		t.Errorf("the second import reports %+v", again)
+	readAuditLog := func() any { // an entry precedes any write
+		entries, _, err := admin.Log(t.Context(), s, admin.LogFilter{Limit: 1})
+		must.Succeed(t, err)
+		return entries
+	}
+	before := readAuditLog()
+	if again := run(false); again.Added+again.Updated > 0 || !reflect.DeepEqual(readAuditLog(), before) {
+		t.Errorf("the second import writes, and reports %+v", again)
 	}
 	return report
 }
