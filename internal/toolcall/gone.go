@@ -30,7 +30,8 @@ func (e *goneError) isSettled() bool { return statusOf(e.request).Settled() }
 
 // explain returns the message for the agent.
 func (e *goneError) explain() string {
-	note := e.Error() + ". It won't run again. Tell the user, and don't try to get the same effect in another way."
+	note := e.Error() + ". It won't run again if you retry. " +
+		"Tell the user, and don't try to get the same effect in another way."
 	if !e.isSettled() {
 		return note + " Its outcome is unknown until an operator resolves it."
 	}
@@ -90,6 +91,19 @@ func (h *Holder) resubmitUnlessGone(ctx context.Context, a action, number int) (
 		return r, err
 	}
 	return r, cmp.Or(h.checkNotGone(ctx, a, number), err)
+}
+
+// checkOtherID returns a goneError if the number of an intact request also has a gone one with an unknown outcome.
+// That happens if the two sides of a failover have each used one of the number's IDs.
+func (h *Holder) checkOtherID(ctx context.Context, a action, number int) error {
+	if len(a.candidateIDs(number)) == 1 {
+		return nil
+	}
+	err := h.checkNotGone(ctx, a, number)
+	if gone, isGone := errors.AsType[*goneError](err); isGone && gone.isSettled() {
+		return nil
+	}
+	return err
 }
 
 // checkNotGone returns a goneError if the caller's request with this number is gone. If that is true for both of its

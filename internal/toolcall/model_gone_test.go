@@ -87,9 +87,7 @@ func (h *goneHistory) step(random *rand.Rand) {
 	case roll < 2 && newest.status.Settled():
 		h.importNext(random)
 	case roll < 2:
-		failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "checked", MayStillRun: true}
-		must.Value(h.bob(access.Operate).Resolve(h.Context(), h.operationID(newest.id).String(), failed))
-		newest.status = driver.Failed
+		h.resolve(newest)
 	case roll < 4 && chosen.status.Settled():
 		h.Log("erasing", chosen.id)
 		must.Succeed(h.T, admin.Erase(h.Context(), h.store, h.operationID(chosen.id).String()))
@@ -99,7 +97,11 @@ func (h *goneHistory) step(random *rand.Rand) {
 	case roll < 7 && newest.status.Settled():
 		h.rerun(proxy, newest, random.IntN(2) == 0)
 	case newest.isGone:
-		h.advanceTime(time.Duration(random.IntN(2)) * h.options.RepeatWithin)
+		isIntactSuccess := func(r *numberedRequest) bool { return !r.isGone && r.status == driver.Succeeded }
+		if slices.ContainsFunc(h.requests, isIntactSuccess) || random.IntN(2) == 0 {
+			proxy.try("credit", smallCredit) // this can still get that success
+			h.advanceTime(h.options.RepeatWithin)
+		}
 		h.wantGone(proxy.try("credit", smallCredit), newest)
 		if chosen != newest || !newest.status.Settled() {
 			h.wantGone(proxy.try("credit", withRerun(chosen.id, smallCredit)), newest)
@@ -123,6 +125,12 @@ func (h *goneHistory) rerun(proxy *fixture, newest *numberedRequest, approve boo
 		}
 	}
 	h.addRun(proxy.call("succeeded", "credit", arguments))
+}
+
+func (h *goneHistory) resolve(r *numberedRequest) {
+	failed := api.Resolution{Outcome: api.Outcome{Status: api.Failed}, Reason: "checked", MayStillRun: true}
+	must.Value(h.bob(access.Operate).Resolve(h.Context(), h.operationID(r.id).String(), failed))
+	r.status = driver.Failed
 }
 
 func (h *goneHistory) addRun(r reply) {
@@ -207,5 +215,26 @@ func TestRejectedRerunOfAGoneCallSaysWhy(t *testing.T) {
 		r := h.try("credit", withRerun(denied.id, smallCredit))
 		h.wantText(r.text, "status is revoked", "can't be submitted for approval again")
 		h.equal("the calls", h.callArgs(), "")
+	})
+}
+
+func TestUnknownImportBlocksTheSuccessorOfItsOtherID(t *testing.T) { // [T2]
+	withGoneHistory(t, func(h *goneHistory) {
+		first := h.call("succeeded", "credit", smallCredit)
+		second := h.call("succeeded", "credit", withRerun(first.id, smallCredit))
+		blocker := h.importCall(second.id+rerunSuffix, driver.Unknown, Agent)
+		h.advanceTime(2 * h.options.RepeatWithin)
+		h.wantGone(h.try("credit", smallCredit), blocker)
+		h.wantGone(h.try("credit", withRerun(second.id, smallCredit)), blocker)
+		h.resolve(blocker)
+		h.equal("the rerun", h.call("succeeded", "credit", withRerun(second.id, smallCredit)).id, first.id+"/3")
+	})
+}
+
+func TestImportWithoutACallerHidesNoSuccess(t *testing.T) { // [T3]
+	withGoneHistory(t, func(h *goneHistory) {
+		first := h.call("succeeded", "credit", smallCredit)
+		h.importCall(first.id+"/2", driver.Failed, "")
+		h.equal("the request of a retry", h.call("succeeded", "credit", smallCredit).id, first.id)
 	})
 }
