@@ -2,7 +2,6 @@ package console
 
 import (
 	"errors"
-	"io"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
@@ -51,7 +50,7 @@ func exportAuditLog(v *pageContext) error {
 	if err != nil {
 		return err
 	}
-	return v.sendCSV(api.ExportOfAdminLog(f), func(w io.Writer) (api.ExportStats, error) {
+	return v.sendCSV(api.ExportOfAdminLog(f), func(w *download) (api.ExportStats, error) {
 		return api.WriteAdminLogCSV(v.ctx, w, v.session.AdminLog, f)
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/service"
 )
 
 // This test runs the scripts in test/browser in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
@@ -44,6 +45,10 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.withEndings()
 		case "/steps":
 			s.withTwoSteps()
+		case "/tenants":
+			s.tenant = "northwind-traders-europe"
+			s.ask("alexandra.montgomery@example.com", "ticket-42", credit(), "The customer was charged twice.")
+			s.addUser("bob", "", service.Operate)
 		case "/unruly":
 			s.withSampleData().withHostileText()
 		default:

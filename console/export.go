@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 
@@ -27,6 +26,8 @@ type download struct {
 	coverage api.Coverage
 	buffer   bytes.Buffer
 	started  bool
+
+	mayBeIncomplete bool
 }
 
 func (d *download) Write(b []byte) (int, error) {
@@ -40,6 +41,9 @@ func (d *download) Write(b []byte) (int, error) {
 func (d *download) flush() error {
 	if !d.started {
 		d.started = true
+		if d.mayBeIncomplete {
+			d.name += "-may-be-incomplete"
+		}
 		d.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 		d.w.Header().Set("Content-Disposition", `attachment; filename="`+d.name+`.csv"`)
 		d.coverage.SetHeader(d.w.Header())
@@ -50,7 +54,7 @@ func (d *download) flush() error {
 
 // sendCSV streams the export that e describes. If an error occurs after the response has started, sendCSV aborts the
 // connection, so that the browser doesn't save a truncated file as if it were complete.
-func (v *pageContext) sendCSV(e api.Export, write func(io.Writer) (api.ExportStats, error)) error {
+func (v *pageContext) sendCSV(e api.Export, write func(*download) (api.ExportStats, error)) error {
 	d := &download{w: v.w, name: e.Of, coverage: v.session.Coverage(v.ctx, e)}
 	err := v.session.Export(v.ctx, e, "console", func() (api.ExportStats, error) {
 		written, err := write(d)
@@ -90,26 +94,37 @@ func exportOperations(v *pageContext) error {
 	e := api.ExportOfOperations(f)
 	e.For = q.Principal
 	e.Narrowed = q.Text != ""
-	return v.sendCSV(e, func(w io.Writer) (api.ExportStats, error) {
-		return api.WriteCSV(v.ctx, w, func(_ context.Context, f admin.Filter) (api.OperationList, error) {
-			return v.readExportPage(q, f)
-		}, f)
+	return v.sendCSV(e, func(d *download) (api.ExportStats, error) {
+		d.mayBeIncomplete = q.Text != "" // a large download gets its name before the search has ended
+		pages := exportPages{session: v.session, query: q}
+		written, err := api.WriteCSV(v.ctx, d, pages.read, f)
+		d.mayBeIncomplete = pages.skippedDetails
+		return written, err
 	})
 }
 
-// readExportPage returns the operations at f.Cursor. If f expresses the whole query, the store filters them directly.
-// Otherwise, it takes a search and one more read per matching operation.
-func (v *pageContext) readExportPage(q access.Query, f admin.Filter) (api.OperationList, error) {
+// exportPages reads the pages of an export of operations.
+type exportPages struct {
+	session        *access.Session
+	query          access.Query
+	skippedDetails bool // on any page so far
+}
+
+// read returns the operations at f.Cursor. If f expresses the whole query, the store filters them directly. Otherwise,
+// it takes a search and one more read per matching operation.
+func (p *exportPages) read(ctx context.Context, f admin.Filter) (api.OperationList, error) {
+	q := p.query
 	if q.Text+q.Principal == "" &&
 		!slices.Contains([]string{access.NeedsOperator, access.InProgress, access.Disputed}, q.View) {
-		return v.session.Operations(v.ctx, f)
+		return p.session.Operations(ctx, f)
 	}
 	q.Cursor = f.Cursor
-	found, err := v.session.Search(v.ctx, q)
+	found, err := p.session.Search(ctx, q)
+	p.skippedDetails = p.skippedDetails || found.SkippedDetails
 	page := api.OperationList{Next: found.Next}
 	for _, row := range found.Rows {
-		if h, err := v.session.History(v.ctx, row.ID.String()); err == nil {
-			page.Operations = append(page.Operations, v.session.WithAmount(h.Operation))
+		if h, err := p.session.History(ctx, row.ID.String()); err == nil {
+			page.Operations = append(page.Operations, p.session.WithAmount(h.Operation))
 		} else if !errors.Is(err, driver.ErrNotFound) {
 			return page, err
 		}
@@ -133,7 +148,7 @@ func exportRequests(v *pageContext) error {
 	e.For = q.Requester
 	e.Statuses = listOfNonEmpty(v.Value("view"))
 	e.Narrowed = q.Search != "" || q.Approver != ""
-	return v.sendCSV(e, func(w io.Writer) (api.ExportStats, error) {
+	return v.sendCSV(e, func(w *download) (api.ExportStats, error) {
 		return api.WriteReviewsCSV(w, f, func(page approvals.Filter) (api.ReviewList, error) {
 			q.Cursor = page.Cursor
 			q.Limit = page.Limit

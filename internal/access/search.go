@@ -32,7 +32,7 @@ const (
 // A Query is the input to Search. Zero fields match everything.
 type Query struct {
 	View                    string
-	Text                    string // an operation ID, or a substring of a key, an approval ID, or short details
+	Text                    string // an operation ID, or words from the name, principal, kind, or short details
 	Kind, Tenant, Principal string
 	Since, Until            time.Time
 	Cursor                  string
@@ -46,6 +46,8 @@ type SearchPage struct {
 	Now         time.Time
 	Next        string    // the next page's cursor; hide it from the user, as it can identify a row outside the limits
 	TruncatedAt time.Time // if not zero, the scan reached its row limit, and covers only the rows since this time
+
+	SkippedDetails bool // another row might match, but its details are too long to search
 }
 
 // Search finds operations or unused grants by scanning a bounded number of rows. The first page also has exact matches
@@ -57,12 +59,15 @@ func (s *Session) Search(ctx context.Context, q Query) (found SearchPage, err er
 	var briefs []driver.Brief
 	candidates, text := s.newCandidateIDs(q), strings.ToLower(q.Text)
 	id, _ := parseID(text)
+	words := strings.Fields(text)
 	end, err := s.scanRows(ctx, q, func(b driver.Brief) bool {
 		candidates.add(b.Caller, b.Issuer)
-		if s.matchesQuery(q, b, found.Now) && (text == "" || b.ID == id ||
-			strings.Contains(strings.ToLower(b.Name), text) || desk.ContainsAmount(b.Intent.Details, text) ||
-			strings.Contains(strings.ToLower(b.Intent.Details), text)) {
+		switch {
+		case !s.matchesQuery(q, b, found.Now):
+		case len(words) == 0, b.ID == id, desk.ContainsWords(words, b.ID, b.Intent, b.Name, b.Caller.Principal):
 			briefs = append(briefs, b)
+		case b.Intent.Details == "" && b.Name != "": // an erased row has no name either
+			found.SkippedDetails = true
 		}
 		return len(briefs) <= searchPageSize
 	})

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { text as read } from "node:stream/consumers";
 import { test } from "node:test";
-import { blockUpdates, desktop, keyboard, listen, long, open, phone, says } from "./browser.js";
+import { blockUpdates, desktop, keyboard, listen, long, open, phone, says, screenshot } from "./browser.js";
 
 // sample returns all conditions. They don't concern a proxy, so behind nginx, only make long has more than the first.
 const sample = conditions => process.env.NGINX && !long ? conditions.slice(0, 1) : conditions;
@@ -37,6 +37,8 @@ for (const [javaScriptEnabled, viewport, colorScheme] of sample(conditions)) {
     await type("I know that a call may still arrive", " ");
     await use("Record as failed");
     assert.equal((await operation("lost")).status, "failed");
+    await says(page, "Next that needs an operator");
+    if (javaScriptEnabled) await screenshot(page, `${viewport.width} resolved`, false);
     await use("It happened after all");
     await type("The provider's reference", "r");
     await type("How did you", "b");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { open, says } from "./browser.js";
+import { open, phone, says, screenshot } from "./browser.js";
 
 const follow = (page, name) => Promise.all([page.waitForEvent("load"), page.getByRole("link", { name, exact: true }).click()]);
 const cells = (page, column) => page.locator(`td.${column}`).allTextContents();
@@ -44,4 +44,35 @@ test("keys move through a list, and decide nothing", async t => {
   await says(page, "300 requests left");
   await page.keyboard.type("jkay \n");
   assert.deepEqual(await answers(second), []);
+});
+
+test("a period or a tab keeps the filters that were only typed", async t => {
+  const { page, go } = await open(t, {});
+  const filters = () => Object.fromEntries(new URL(page.url()).searchParams);
+  for (const list of ["requests", "operations"]) {
+    await go(`${list}?kind=old&from=2020-01-01`);
+    await page.getByRole("searchbox").fill("order 1187 & co");
+    await page.getByLabel("Kind").fill("");
+    await follow(page, "Last month");
+    const { from, to, ...others } = filters();
+    assert.deepEqual(others, { q: "order 1187 & co" });
+    assert.equal(from, `${to.slice(0, 8)}01`);
+    await page.getByRole("searchbox").fill("1188");
+    await follow(page, "Failed");
+    assert.deepEqual(filters(), { q: "1188", view: "failed", from, to });
+    await follow(page, "Clear all");
+    assert.deepEqual(filters(), {});
+  }
+});
+
+test("a long name doesn't cut off the tenant", async t => {
+  const { page, go } = await open(t, {}, "tenants");
+  for (const viewport of [{ width: 1280, height: 720 }, phone]) for (const list of ["", "requests"]) {
+    await page.setViewportSize(viewport);
+    await go(list);
+    const tenant = await page.locator("td.asker").getByText("northwind-traders-europe").boundingBox();
+    const cell = await page.locator("td.asker").boundingBox();
+    assert.ok(tenant.x + tenant.width <= cell.x + cell.width);
+    await screenshot(page, `${viewport.width} tenant ${list}`);
+  }
 });

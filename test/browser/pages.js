@@ -11,6 +11,8 @@ const pages = {
   "requests/{ticket-17}": "The action happened",
   "requests/{unruly-request}": "W".repeat(1100) + "END",
   "operations?tenant=acme": "Older",
+  "operations?view=person": "Credit 89.00",
+  "operations?q=order+9999": "too long to search",
   "operations/{lost}": "An operator must check",
   "operations/{lost}/failed": "may still arrive",
   "operations/{conflict}/succeeded": "What differs",

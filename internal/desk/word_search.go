@@ -3,7 +3,24 @@ package desk
 import (
 	"regexp"
 	"strings"
+
+	"github.com/pawl-go/pawl/driver"
 )
+
+// ContainsWords reports whether each of the lowercase words is an action's ID, or is in its intent or its other fields.
+func ContainsWords(words []string, id driver.OperationID, intent driver.Intent, fields ...string) bool {
+	text := strings.ToLower(strings.Join(fields, "\n") + "\n" + intent.Kind + "\n" + intent.Details)
+	for _, word := range words {
+		// Details are JSON, so also try the escaped form of the word. An operation ID must match in full, because its
+		// digits would often contain a ticket number by chance.
+		inJSON := strings.ReplaceAll(strings.ReplaceAll(word, `\`, `\\`), `"`, `\"`)
+		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != id.String() &&
+			!ContainsAmount(intent.Details, word) {
+			return false
+		}
+	}
+	return true
+}
 
 var displayedAmount = regexp.MustCompile(`^(\d+|\d{1,3}(,\d{3})+)(\.\d+)?$`)
 
