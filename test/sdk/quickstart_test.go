@@ -112,7 +112,7 @@ func killDuringCall(t *testing.T, program *exec.Cmd, l *ledger) {
 	select {
 	case <-l.called:
 		must.Succeed(t, program.Process.Kill())
-		<-ended
+		t.Log("the first run ended with", <-ended)
 	case err := <-ended:
 		t.Fatalf("the program ended without a call: %v", err)
 	}
