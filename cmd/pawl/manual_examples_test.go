@@ -10,6 +10,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
+const approvalRulesPage = "reference/approval-rules.md"
+
 // wantTranscript runs the commands in a page's console blocks, and compares their output with the page's. An ellipsis
 // matches any text, and the amount of whitespace doesn't matter.
 func (d *deployment) wantTranscript(page string) {
@@ -94,7 +96,7 @@ func TestManual_PipelinesAuthorCantApproveTheJob(t *testing.T) {
 func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
-	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, "guides/approvals.md", "yaml", "self_approval"))
+	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, approvalRulesPage, "yaml", "self_approval"))
 	d.run("pawl migrate")
 	for _, c := range []struct {
 		id, kind, role string
@@ -111,7 +113,7 @@ func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
 			t.Errorf("%+v printed %q", c, printed)
 		}
 	}
-	d.wantTranscript("guides/approvals.md")
+	d.wantTranscript(approvalRulesPage)
 }
 
 func TestManual_CommentsInSecretFiles(t *testing.T) {
@@ -177,7 +179,7 @@ for late in ("tasks",), ("tasks", "confirm"):
 func TestManual_LeadAndThenFinance(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
-	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, "guides/approvals.md", "yaml", "then_role"))
+	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, approvalRulesPage, "yaml", "then_role"))
 	d.run("pawl migrate")
 	d.runFailing(`pawl ask t --for alice --kind refund.create --details '{"amount": "900.00", "currency": "USD"}'`, "")
 	d.runFailing("echo yes | pawl approve t --by fay --role finance", "decides first")

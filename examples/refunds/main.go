@@ -1,4 +1,4 @@
-// Command refunds issues grants directly, as docs/guides/approvals.md describes: a supervisor approves a refund,
+// Command refunds issues grants directly, as docs/guides/issue-grants.md describes: a supervisor approves a refund,
 // and an agent applies it. Start as many instances as you like on the same store.
 package main
 
