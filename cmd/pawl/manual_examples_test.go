@@ -63,7 +63,7 @@ func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
 
 func TestManual_PipelinesAuthorCantApproveTheJob(t *testing.T) {
 	t.Parallel()
-	const page = "guides/approvals.md"
+	const page = "guides/scripts.md"
 	d := newGuideDir(t)
 	d.write("ci.token", "the-token-of-the-pipeline")
 	d.write("migrate.sh", "#!/bin/sh\necho migrating\n")
