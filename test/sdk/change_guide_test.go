@@ -69,7 +69,7 @@ func (c guideChange) source(t *testing.T, version int, template string) string {
 func TestChangeAnActionGuide(t *testing.T) {
 	t.Parallel()
 	s := requireTools(t)
-	page := read(t, "../../docs/guides/change-an-action.md")
+	page := read(t, "../../docs/guides/change-an-action.md") + read(t, "../../docs/guides/add-approval.md")
 	changes := readGuideChanges(page)
 	if len(changes) != strings.Count(page, "```diff") {
 		t.Fatalf("only %d diffs name their language", len(changes))
