@@ -56,7 +56,7 @@ func TestProvidersGuide(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	d.setenv("PAWL_LISTEN", "127.0.0.1:0")
 	files, output := map[string]string{}, ""
-	for _, step := range pageSteps(t, "../guides/providers.md") {
+	for _, step := range append(pageSteps(t, "../guides/providers.md"), pageSteps(t, "../guides/webhooks.md")...) {
 		switch text := step[1]; {
 		case step[0] == "yaml":
 			name := regexp.MustCompile(`\w+\.yaml`).FindString(text)
