@@ -12,7 +12,7 @@ import (
 	"github.com/pawl-go/pawl/pawltest"
 )
 
-// This file has the recipe for queue consumers in docs/guides/write-a-handler.md.
+// This file has the recipe for queue consumers in docs/guides/queues.md.
 
 type Receipt struct {
 	Order string `json:"order"`

@@ -170,12 +170,13 @@ declare const billing: {
 	}
 }
 
-// testJobQueue runs the reference page's Celery task against a temporary server.
+// testJobQueue runs the manual's Celery task and Gunicorn hook against a temporary server.
 func (r *harness) testJobQueue(t *testing.T) {
-	page, dir := read(t, "../../docs/reference/clients.md"), t.TempDir()
-	blocks := regexp.MustCompile("(?s)```python\n(.*?)```").FindAllStringSubmatch(page, -1)
-	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(blocks[1][1]), 0o600))
-	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(blocks[2][1]), 0o600))
+	dir := t.TempDir()
+	task := manualBlock(t, "guides/queues.md", "shared_task")
+	hook := manualBlock(t, "reference/clients.md", "post_worker_init")
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(task), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(hook), 0o600))
 	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
 	r.run(t, r.clientProjectDir, []string{"PATH=" + dir, "PYTHONPATH=" + dir}, r.pinnedPython, "queue_test.py")
 }

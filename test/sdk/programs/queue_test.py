@@ -1,4 +1,4 @@
-"""Runs the Celery task and the hook of docs/reference/clients.md, which languages_test.go extracts."""
+"""Runs the manual's Celery task and Gunicorn hook, which languages_test.go extracts."""
 
 import importlib
 import sys
