@@ -1,4 +1,4 @@
-// A payout run that a lead approves on one page. See docs/guides/web-service.md.
+// A payout run that a lead approves on one page. See docs/guides/corrections-and-payouts.md.
 
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";

@@ -1,7 +1,7 @@
 """Tests a Pawl action and its find function against a sandbox or a mock, through a proxy that injects faults.
 
 Copy this file into your tests, and call check_action. It needs no Pawl server, and isn't part of Pawl's public API.
-For an example, and for what it can't catch, see docs/guides/web-service.md.
+For an example, and for what it can't catch, see docs/guides/test-a-handler.md.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""A payout run that a lead approves on one page. See docs/guides/web-service.md."""
+"""A payout run that a lead approves on one page. See docs/guides/corrections-and-payouts.md."""
 
 import os
 from collections.abc import AsyncIterator

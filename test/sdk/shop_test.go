@@ -56,7 +56,7 @@ func (r *harness) newShopWith(t *testing.T, e example, heading string) *shop {
 
 // productionServer starts a server with a documented configuration. It keeps its address when it restarts.
 func (r *harness) productionServer(t *testing.T, heading string) *server {
-	_, section, _ := strings.Cut(read(t, "../../docs/guides/web-service.md"), heading)
+	_, section, _ := strings.Cut(readWebServiceGuides(t), heading)
 	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section)[1]
 	s := &server{binary: r.binary, dir: t.TempDir()}
 	write := func(name, text string) {
