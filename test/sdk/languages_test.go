@@ -174,7 +174,7 @@ declare const billing: {
 func (r *harness) testJobQueue(t *testing.T) {
 	dir := t.TempDir()
 	task := manualBlock(t, "guides/queues.md", "shared_task")
-	hook := manualBlock(t, "reference/clients.md", "post_worker_init")
+	hook := manualBlock(t, "guides/workers.md", "post_worker_init")
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(task), 0o600))
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(hook), 0o600))
 	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
