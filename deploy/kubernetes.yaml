@@ -1,5 +1,5 @@
 # Two servers. The pawl Secret contains pawl.yaml and the files that it references.
-# docs/operating/install.md explains how to create it.
+# docs/operating/kubernetes.md explains how to create it.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: pawl}

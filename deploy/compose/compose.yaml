@@ -1,4 +1,4 @@
-# PostgreSQL, two servers, and a load balancer. docs/operating/install.md explains how to start them.
+# PostgreSQL, two servers, and a load balancer. docs/operating/docker.md explains how to start them.
 # Use it with compose.directory.yaml, or the servers won't notice when you replace a file.
 name: pawl
 

@@ -60,7 +60,7 @@ func runIsolated(t *testing.T, script string, args ...string) string {
 func checkDockerSetup(t *testing.T, dir string) {
 	const refunds = 300
 	configure := regexp.MustCompile("mkdir -m 700 ~/pawl\n[^`]*").
-		FindString(pagetest.Read(t, "../../docs/operating/install.md"))
+		FindString(pagetest.Read(t, "../../docs/operating/docker.md"))
 	got := runIsolated(t, "testdata/one-server", dir, strings.ReplaceAll(configure, "\n   ", "\n"), fmt.Sprint(refunds))
 	for n := 1; n <= refunds; n++ {
 		if payments := strings.Count(got, fmt.Sprintln("paid", n)); payments != 1 {

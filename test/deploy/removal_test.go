@@ -19,7 +19,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/servetest"
 )
 
-// TestRemovalWorksWithTheComposeMounts prepares the files as install.md says, and gives a server the bind mounts of the
+// TestRemovalWorksWithTheComposeMounts prepares the files as docker.md says, and gives a server the bind mounts of the
 // resulting override file. It then removes an approver and a token by replacing their files, and reloads.
 func TestRemovalWorksWithTheComposeMounts(t *testing.T) {
 	needtest.SecondTier(t, needtest.Deployment)
@@ -43,7 +43,7 @@ func TestRemovalWorksWithTheComposeMounts(t *testing.T) {
 		}
 		return string(out)
 	}
-	page := must.Value(os.ReadFile("../../docs/operating/install.md"))
+	page := must.Value(os.ReadFile("../../docs/operating/docker.md"))
 	shell("cd ../..\n" + string(regexp.MustCompile("```sh\n(cd deploy/compose\n[^`]*)").FindSubmatch(page)[1]))
 	shell(`cd secrets/pawl
 openssl rand -hex 32 > bob.token

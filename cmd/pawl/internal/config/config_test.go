@@ -249,13 +249,14 @@ func TestExampleIsValidAndHasEveryKey(t *testing.T) {
 
 // Each installation method has a valid configuration, in which no credential can authorize its own actions.
 func TestInstalledConfigurations(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/operating/install.md")
 	paths := []string{"../../../../deploy/pawl.yaml", "../../../../deploy/compose/pawl.yaml"}
-	for _, match := range regexp.MustCompile(`(?s)<<END(.*?)END`).FindAllStringSubmatch(string(page), -1) {
-		paths = append(paths, write(t, match[1]))
-	}
-	if len(paths) == 2 {
-		t.Errorf("the page has no configuration: %v", err)
+	for _, name := range []string{"docker.md", "systemd.md"} {
+		page, err := os.ReadFile("../../../../docs/operating/" + name)
+		match := regexp.MustCompile(`(?s)<<END(.*?)END`).FindSubmatch(page)
+		if match == nil {
+			t.Fatalf("%s has no configuration: %v", name, err)
+		}
+		paths = append(paths, write(t, string(match[1])))
 	}
 	for _, path := range paths {
 		c, err := Load(path, nil)

@@ -26,7 +26,7 @@ func TestGracePeriodsCoverDefaultShutdown(t *testing.T) {
 		"deploy/kubernetes.yaml":      `terminationGracePeriodSeconds: (\d+)`,
 		"deploy/compose/compose.yaml": `stop_grace_period: (\d+)s`,
 		"deploy/pawl.service":         `TimeoutStopSec=(\d+)`,
-		"docs/operating/install.md":   `--stop-timeout (\d+)`,
+		"docs/operating/docker.md":    `--stop-timeout (\d+)`,
 		"docs/reference/server.md":    `add up to (\d+) seconds`,
 	} {
 		text, err := os.ReadFile("../../../../" + file)
