@@ -40,7 +40,7 @@ func (d *deployment) eraseMarker() {
 // cleanupStatements returns the statements in a store's row of the manual's table.
 func cleanupStatements(t *testing.T, store string) []string {
 	row := regexp.MustCompile(`(?m)^\| ` + store + " \\|[^|]*\\| `(.*?)` \\|")
-	return strings.Split(row.FindStringSubmatch(read(t, "../../docs/operating/configure.md"))[1], "`, `")
+	return strings.Split(row.FindStringSubmatch(read(t, "../../docs/operating/retention.md"))[1], "`, `")
 }
 
 // wantMarker checks whether any file in dir, except in pg_wal, has the marker.
@@ -122,7 +122,7 @@ func TestErase_ManualRemovesCopiesOnPostgres(t *testing.T) {
 	must.Value(owner.Exec(t.Context(), "ANALYZE"))
 	d.run("for id in g-1 g-2; do pawl run --grant $id --for ci --timeout 5s -- true; pawl erase $id; done")
 	server.Exec(t, "ALTER ROLE owner SUPERUSER")
-	page := read(t, "../../docs/operating/configure.md")
+	page := read(t, "../../docs/operating/retention.md")
 	must.Value(owner.Exec(t.Context(), regexp.MustCompile("DELETE FROM pg_statistic[^`]*").FindString(page)))
 	cleanUp()
 	wantMarker(t, dataDir, false)

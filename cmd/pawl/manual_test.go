@@ -187,6 +187,7 @@ func TestManual_Sessions(t *testing.T) {
 		"guides/notifications.md": "pawl migrate",
 		"guides/approvers.md":     "pawl migrate",
 		"reference/sqlite.md":     "true",
+		"operating/retention.md":  "pawl migrate",
 		"reference/timings.md":    "pawl migrate",
 	} {
 		t.Run(page, func(t *testing.T) {
