@@ -1,4 +1,4 @@
-# One application, and three approvers who sign in with OpenID Connect. docs/operating/deploy.md explains the setup.
+# One application, and three approvers who sign in with OpenID Connect. docs/operating/team-setup.md explains the setup.
 # Keep the secret files in this file's directory.
 store: postgres://pawl@db.example.com/pawl?sslmode=verify-full
 store_password_file: store-password

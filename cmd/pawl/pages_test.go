@@ -73,7 +73,7 @@ func TestDeployPage(t *testing.T) {
 	needtest.SecondTier(t, needtest.Browser)
 	needtest.Programs(t, "chromium", "node", "npm")
 	database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
-	for _, step := range pageSteps(t, "deploy.md") {
+	for _, step := range pageSteps(t, "team-setup.md") {
 		if step[0] == "sql" {
 			for line := range strings.Lines(step[1]) {
 				database.Exec(t, line)

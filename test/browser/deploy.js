@@ -1,4 +1,4 @@
-// Follows docs/operating/deploy.md, with two servers on one host. TestDeployPage in cmd/pawl creates the database.
+// Follows docs/operating/team-setup.md, with two servers on one host. TestDeployPage in cmd/pawl creates the database.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { EventEmitter, once } from "node:events";
@@ -12,7 +12,7 @@ import { listen, newPage, says, start } from "./browser.js";
 
 const { PATH, PAWL, REPOSITORY, STORE } = process.env;
 const HOME = process.cwd(), directory = HOME + "/pawl-team", clientSecret = "0123456789abcdef0123456789abcdef";
-const guide = readFileSync(REPOSITORY + "/docs/operating/deploy.md", "utf8");
+const guide = readFileSync(REPOSITORY + "/docs/operating/team-setup.md", "utf8");
 const [prepare, check, serve, ask, run, ...untested] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map(m => m[1].trim());
 const origin = async (t, handler) => "http://127.0.0.1:" + await listen(t, handler);
 
