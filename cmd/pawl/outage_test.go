@@ -14,7 +14,7 @@ import (
 func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 	t.Parallel()
 	needtest.Programs(t, "awk", "grep", "uniq", "tr")
-	const page = "operating/resolve-operations.md"
+	const page = "operating/outages.md"
 	var calls atomic.Int32
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		calls.Add(1)
