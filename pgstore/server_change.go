@@ -63,7 +63,7 @@ func (s *Store) watchForOlderServer(c *pgx.ConnConfig) {
 const newTimelineWarning = "PostgreSQL is on another timeline, as after a failover or a restore; " +
 	"if it lost any commit, actions that have run can run again; " +
 	"unless this was a clean switchover or pg_upgrade, stop all instances, " +
-	"and follow \"Restore a backup\" in docs/operating/backup-and-restore.md"
+	"and follow \"Restore a backup\" in docs/operating/restore.md"
 
 // readTimeline returns the ID of the server's timeline, which each promotion changes. It returns "" if the role or the
 // service doesn't reveal it. conn must not be in a transaction.

@@ -32,7 +32,8 @@ func TestMain(m *testing.M) {
 
 // pageSQL returns the guide's SQL block that starts with a keyword.
 func pageSQL(t *testing.T, keyword string) string {
-	page := pagetest.Read(t, "../../docs/guides/existing-application.md")
+	page := pagetest.Read(t, "../../docs/guides/existing-application.md") +
+		pagetest.Read(t, "../../docs/operating/restore.md")
 	return regexp.MustCompile("(?s)```sql\n(" + keyword + ".*?)```").FindStringSubmatch(page)[1]
 }
 
