@@ -283,7 +283,8 @@ func TestPostgresPage(t *testing.T) {
 	for _, block := range blocksIn(t, "reference/postgres.md", "") {
 		d.run(substitutions.Replace(block))
 	}
-	for _, block := range blocksIn(t, "reference/postgres.md", "sql") {
+	move := blocksIn(t, "operating/move-a-database.md", "sql")
+	for _, block := range append(blocksIn(t, "reference/postgres.md", "sql"), move...) {
 		// Without a standby, the page's setting would make each later commit wait.
 		d.write("block.sql", "SET synchronous_commit = local;\n"+block)
 		d.run("psql --no-psqlrc --set ON_ERROR_STOP=1 --file block.sql '" + server.DSN("postgres", "app") + "'")
