@@ -13,23 +13,13 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/pagetest"
 )
 
-// checkDemoInManual compares the manual's copy of the demo with what it printed, without times and process IDs. It
-// ignores the order of lines, because several processes print them.
+// checkDemoInManual compares the README's excerpt of the demo with what the demo printed.
 func checkDemoInManual(t *testing.T, printed string) {
 	t.Helper()
-	varying := regexp.MustCompile(`(?m)^ *\d+\.\d s  |kill -9 \d+`)
-	// On a very slow machine, recovery can settle the credit before the second click arrives.
-	optional := regexp.MustCompile(`is already used`)
-	lines := func(text string) []string {
-		_, story, _ := strings.Cut(text, "1. Each server")
-		story, _, _ = strings.Cut(story, "```")
-		all := strings.Split(varying.ReplaceAllString(story, ""), "\n")
-		all = slices.DeleteFunc(all, optional.MatchString)
-		slices.Sort(all)
-		return slices.Compact(all)
-	}
-	if shown := lines(pagetest.Read(t, "../../docs/concepts.md")); !slices.Equal(shown, lines(printed)) {
-		t.Errorf("docs/concepts.md shows another output of the demo; copy this one:\n%s", printed)
+	totals := regexp.MustCompile(`Approved: .*`)
+	shown := totals.FindAllString(pagetest.Read(t, "../../README.md"), -1)
+	if len(shown) == 0 || !slices.Equal(shown, totals.FindAllString(printed, -1)) {
+		t.Errorf("README.md shows %q, but the demo printed:\n%s", shown, printed)
 	}
 }
 

@@ -58,7 +58,7 @@ func main() {
 	defer gate.Close()
 	desk := must(approvals.New(ctx, gate, approvals.Rule{Kind: "credit.create", Role: "lead"}))
 
-	// Run returns ErrPending until a lead approves. Then the credit runs once, and Run returns its outcome.
+	// Run returns approvals.ErrWaiting until a lead approves. Then the credit runs once, and Run returns its outcome.
 	http.HandleFunc("POST /credits/{ticket}", func(w http.ResponseWriter, r *http.Request) {
 		alice := pawl.Caller{Principal: "alice"} // in production, the signed-in user
 		credit := Credit{Account: r.FormValue("account"), Amount: r.FormValue("amount")}

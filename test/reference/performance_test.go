@@ -21,7 +21,7 @@ var (
 )
 
 // TestPageOfPerformance copies the summary's figures from the tables that one run of "make bench" wrote. Each row of
-// the summary names its source in a comment: <!-- HEADING / ROW -->. The README repeats the first two rows.
+// the summary names its source in a comment: <!-- HEADING / ROW -->. The README repeats the first row.
 func TestPageOfPerformance(t *testing.T) {
 	lines := pagetest.Header("Workload", "Median latency, one caller",
 		"Per second, 64 callers", "Per second, 256 callers")
@@ -36,7 +36,11 @@ func TestPageOfPerformance(t *testing.T) {
 				roundFigure(t, cells[3][1])))
 	}
 	pagetest.Check(t, summaryPage, "figures", lines)
-	pagetest.Check(t, root+"README.md", "figures", lines[:4])
+	first := strings.Split(lines[2], " | ")
+	pagetest.Check(t, root+"README.md", "figures", []string{
+		"With PostgreSQL on the same two cores, Pawl [adds " + first[1] + "](docs/performance.md) to an action, " +
+			"and 64 callers run " + first[2] + " actions per second.",
+	})
 
 	machine, _, _ := strings.Cut(pagetest.Part(t, measurementsPage, "machine")[0], ", github.com")
 	pagetest.Check(t, summaryPage, "machine", []string{sentence(machine)})

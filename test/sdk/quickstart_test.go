@@ -195,3 +195,27 @@ await import("./once.mjs");`)
 		"--skipLibCheck", "--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "start.mts")
 	return quickstart{name: "TypeScript", command: []string{r.node, project + "/start.mjs"}, needsServer: true}
 }
+
+// The README's Python code uses the quickstart's functions.
+func TestREADMERefundsOnceInPython(t *testing.T) {
+	t.Parallel()
+	r := quickstartRunner{tools: requireTools(t), binary: releasedtest.BuildCurrent(t)}
+	project := r.newProject(t)
+	const imports = "import pawl_client\nfrom refunds import create_refund, find_refund, outcome\n"
+	for name, code := range map[string]string{
+		"provider.py": manualBlock(t, "quickstarts/python.md", "ledger.touch"),
+		"refunds.py":  manualBlock(t, "quickstarts/python.md", "def outcome"),
+		"readme.py":   imports + manualBlock(t, "../README.md", "refund.once"),
+	} {
+		must.Succeed(t, os.WriteFile(filepath.Join(project, name), []byte(code), 0o600))
+	}
+	env := r.startDevServer(t, t.TempDir())
+	for range 2 {
+		if printed := r.run(t, project, env, r.pinnedPython, "readme.py"); !strings.HasSuffix(printed, "done\n") {
+			t.Errorf("the program printed %q", printed)
+		}
+	}
+	if refunds := read(t, filepath.Join(project, "refunds.txt")); strings.Count(refunds, "\n") != 1 {
+		t.Errorf("want one refund, got:\n%s", refunds)
+	}
+}
