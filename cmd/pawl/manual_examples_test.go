@@ -53,7 +53,7 @@ pawl migrate`,
 }
 
 func TestManual_UpgradeAddsOnlyLinesThatOtherPagesTest(t *testing.T) {
-	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/guides/approvals.md")
+	tested := read(t, "../../docs/reference/clients.md") + read(t, "../../docs/guides/scripts.md")
 	for line := range strings.Lines(strings.Join(blocksIn(t, "operating/upgrade-older-versions.md", "diff"), "")) {
 		if added, ok := strings.CutPrefix(line, "+"); ok && !strings.Contains(tested, strings.TrimSpace(added)) {
 			t.Errorf("no other page has %s", added)
