@@ -38,8 +38,8 @@ func TestPageOfPerformance(t *testing.T) {
 	pagetest.Check(t, summaryPage, "figures", lines)
 	first := strings.Split(lines[2], " | ")
 	pagetest.Check(t, root+"README.md", "figures", []string{
-		"With PostgreSQL on a two-core machine, Pawl [adds " + first[1] + "](docs/performance.md) to an action, " +
-			"and 64 callers run " + first[2] + " actions per second.",
+		"With PostgreSQL on a two-core machine, the Go library [adds " + first[1] + "](docs/performance.md) " +
+			"to an action, and 64 callers run " + first[2] + " actions per second.",
 	})
 
 	machine, _, _ := strings.Cut(pagetest.Part(t, measurementsPage, "machine")[0], ", github.com")
