@@ -198,6 +198,9 @@ func TestManual_Sessions(t *testing.T) {
 				if strings.Contains(block, "kubectl") { // needs a cluster
 					continue
 				}
+				if strings.Contains(block, "app.db") { // test/released runs these on an application's file
+					continue
+				}
 				for _, e := range entriesOf(block) {
 					printed := d.run(substitutions.Replace(e.typed))
 					header := regexp.MustCompile(`^[A-Z ]+\n`)

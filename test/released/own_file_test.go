@@ -7,7 +7,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// testOwnFile runs the upgrade page's commands that take a store out of an application's file. The new file must keep
+// testOwnFile runs the SQLite page's commands that take a store out of an application's file. The new file must keep
 // the keys, and neither version may use the old store, or create an empty one in its place.
 func (v versions) testOwnFile(t *testing.T) {
 	needtest.Programs(t, "sqlite3")
@@ -23,7 +23,7 @@ func (v versions) testOwnFile(t *testing.T) {
 	output(t, command(t, dir, v.released, migrate...))
 	output(t, command(t, dir, v.released, pay("app.db")...))
 
-	page := read(t, "../../docs/operating", "upgrade-older-versions.md")
+	page := read(t, "../../docs/reference", "sqlite.md")
 	for _, block := range regexp.MustCompile("```sh\n([^`]*app.db[^`]*)```").FindAllStringSubmatch(page, -1) {
 		output(t, command(t, dir, "sh", "-c", block[1]))
 	}
