@@ -75,7 +75,7 @@ func BenchmarkAllocations(b *testing.B) {
 // BenchmarkConditions measures how a store's size, indexes, and version, and a duplicate request, affect approvals.
 func BenchmarkConditions(b *testing.B) {
 	server := startPostgres(b)
-	released, current := buildRates(b, releasedtest.Fifth) // its stores lack the index of unsettled actions
+	released, current := buildRates(b, releasedtest.V10) // its stores lack the index of unsettled actions
 	usual := postgresRate(b, server, current, current, "approver")
 	lines := []string{
 		"| relative throughput | 1 caller | 64 callers |",

@@ -63,7 +63,7 @@ func TestRun_OneIDRunsOnceWithALimitedToken(t *testing.T) {
 // This server never says that the caller has no request.
 func TestRun_OneIDRunsOnceWithALimitedTokenOnVersion13(t *testing.T) {
 	t.Parallel()
-	checkOneRunWithALimitedToken(t, releasedtest.Build(t, releasedtest.Source(t, releasedtest.Eighth)))
+	checkOneRunWithALimitedToken(t, releasedtest.Build(t, releasedtest.Source(t, releasedtest.V13)))
 }
 
 func checkOneRunWithALimitedToken(t *testing.T, serverProgram string) {

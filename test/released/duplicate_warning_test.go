@@ -103,7 +103,7 @@ func (v versions) testDuplicatesOnSQLite(t *testing.T) {
 		run(program, "run --grant "+id+" -- true")
 	}
 	writers := []string{v.released, v.current}
-	if v.release == releasedtest.First { // it has no tables for requests, and the first rule locks it out
+	if v.release == releasedtest.V01 { // it has no tables for requests, and the first rule locks it out
 		run(v.released, "run --key "+newName()+action+" -- true")
 		run(v.current, "migrate")
 		run(v.released, "run --key "+newName()+action+" -- true")

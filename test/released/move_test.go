@@ -15,7 +15,7 @@ import (
 
 // testMove moves the SQLite stores that a release wrote to PostgreSQL [A15].
 func (v versions) testMove(t *testing.T) {
-	if v.release == releasedtest.First {
+	if v.release == releasedtest.V01 {
 		v.moveV01Store(t)
 		return
 	}
@@ -24,7 +24,7 @@ func (v versions) testMove(t *testing.T) {
 	seen := seedRequests(t, older, "old-")
 	target := v.move(t, dir, older)
 	finishRequests(t, serveOn(t, v.current, dir, target), "old-", seen)
-	if v.release.AtLeast(releasedtest.Third) {
+	if v.release.AtLeast(releasedtest.V03) {
 		v.moveV03Store(t)
 	}
 }
@@ -101,11 +101,11 @@ func (v versions) listings(t *testing.T, dir, store string) map[string]string {
 	}
 	run("operations --csv")
 	run("grants --json")
-	if v.release != releasedtest.First {
+	if v.release != releasedtest.V01 {
 		run("approvals --since 2020-01-01 --role lead --json")
 		run("approvals --csv")
 	}
-	if v.release.AtLeast(releasedtest.Third) {
+	if v.release.AtLeast(releasedtest.V03) {
 		run("admin-log --csv")
 	}
 	return printed

@@ -18,7 +18,7 @@ approvals:
 // testPerDay sends 50 concurrent requests under an auto-approval rule to two servers of the working tree. Requests
 // beyond the daily quota require an approver.
 func testPerDay(t *testing.T, binary string) { // [Q12]
-	onEachStore(t, releasedtest.Second, func(t *testing.T, store string) {
+	onEachStore(t, releasedtest.V02, func(t *testing.T, store string) {
 		dir := deploy(t, binary, store, requesterConfig+perDayRules)
 		a, b := serve(t, binary, dir), serve(t, binary, dir)
 		want := map[int]int{http.StatusOK: 10, http.StatusAccepted: 40}

@@ -35,7 +35,7 @@ approvals:
 // onEachStore runs a test with the address of an empty store of each kind that a release has.
 func onEachStore(t *testing.T, release releasedtest.Release, test func(t *testing.T, store string)) {
 	engines := []enginetest.Engine{enginetest.SQLite, enginetest.Postgres}
-	if release != releasedtest.First {
+	if release != releasedtest.V01 {
 		engines = append(engines, enginetest.MongoDB)
 	}
 	enginetest.Run(t, engines, test)
@@ -43,7 +43,7 @@ func onEachStore(t *testing.T, release releasedtest.Release, test func(t *testin
 
 // testQuotaTables checks that an older server works with the quota tables until a rule that uses them locks it out.
 func (v versions) testQuotaTables(t *testing.T) {
-	if v.release == releasedtest.First {
+	if v.release == releasedtest.V01 {
 		onEachStore(t, v.release, v.testLockoutV01)
 		return
 	}

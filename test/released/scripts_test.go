@@ -47,7 +47,7 @@ func (v versions) testScripts(t *testing.T) {
 	t.Run("current command", func(t *testing.T) {
 		v.runScripts(t, v.current, ".", nil)
 	})
-	if v.release == releasedtest.First {
+	if v.release == releasedtest.V01 {
 		t.Run("released command on a current server", func(t *testing.T) {
 			s := serve(t, v.current, deploy(t, v.current, "sqlite:pawl.db", plainConfig))
 			v.runScripts(t, v.released, `^(run|task)\.`, s)
@@ -65,7 +65,7 @@ func (v versions) testScripts(t *testing.T) {
 // runOnServers gives each script a server of its own, because the scripts use the same names.
 func (v versions) runOnServers(t *testing.T, commandBinary, serverBinary string) {
 	names := []string{"approvals", "audit", "grant", "keys", "resolve", "revoke", "run", "task"}
-	if v.release.AtLeast(releasedtest.Third) {
+	if v.release.AtLeast(releasedtest.V03) {
 		names = append(names, "adminlog", "people", "same", "several")
 	}
 	for _, name := range names {
@@ -97,7 +97,7 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 			continue
 		}
 		text := errorCheck.ReplaceAllString(read(t, from, script.Name()), "")
-		if v.release != releasedtest.First {
+		if v.release != releasedtest.V01 {
 			text = sentenceCheck.ReplaceAllString(text, "")
 		}
 		if binary == v.current {

@@ -21,7 +21,7 @@ func (v versions) testTwoSteps(t *testing.T) { // [Q22]
 	tryOlder := func(when string) {
 		for _, person := range []string{"carol", "dora", "fay"} {
 			shown := older.sendOnce("", person, "/v1/approvals/t", "")
-			if v.release.AtLeast(releasedtest.Third) && person == "carol" && shown.code != http.StatusOK {
+			if v.release.AtLeast(releasedtest.V03) && person == "carol" && shown.code != http.StatusOK {
 				t.Fatalf("the older server doesn't work: %v", shown)
 			}
 			older.sendOnce("", person, "/v1/answers", fmt.Sprintf(`{"seen": %q, "approve": true}`, shown.Seen))

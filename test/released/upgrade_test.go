@@ -32,7 +32,7 @@ func (v versions) testRollingUpgrade(t *testing.T) {
 			v.upgrade(t, server.Pooler(t, server.Database(t), "default_pool_size = 3"))
 		})
 	}
-	if v.release != releasedtest.First {
+	if v.release != releasedtest.V01 {
 		t.Run("mongodb", func(t *testing.T) { v.upgrade(t, enginetest.MongoDB.NewURL(t)) })
 	}
 }

@@ -21,7 +21,7 @@ var (
 
 // problemTypes returns the anchors that the middleware of a release appends to its page, to form a problem's type.
 func problemTypes(t *testing.T, release releasedtest.Release) (anchors []string) {
-	if release == releasedtest.First {
+	if release == releasedtest.V01 {
 		return nil
 	}
 	page := string(releasedtest.Git(t, "show", string(release)+":docs/reference/middleware.md"))
@@ -38,7 +38,7 @@ func problemTypes(t *testing.T, release releasedtest.Release) (anchors []string)
 func TestDocumentationURLs(t *testing.T) {
 	needtest.SecondTier(t, needtest.OlderVersions)
 	root := releasedtest.Root(t)
-	releasedtest.RunSince(t, releasedtest.First, func(t *testing.T, release releasedtest.Release) {
+	releasedtest.RunSince(t, releasedtest.V01, func(t *testing.T, release releasedtest.Release) {
 		urls := releasedtest.Git(t, "grep", "-h", "-e", "blob/main/docs/", string(release), "--", ":!*.md")
 		shipped := releasedtest.Git(t, "grep", "-h", "-e", "docs/", string(release), "--",
 			"deploy", "cmd", "examples", "sdk", "service", ":!*.md", ":!*_test.go", ":!*/testdata/*")

@@ -77,7 +77,7 @@ func TestImportAfterALaggingStandbyIsPromoted(t *testing.T) { // [U4]
 
 func TestVersion16RunsNoCompleteRow(t *testing.T) {
 	needtest.LongOnly(t, needtest.OlderVersions)
-	program := releasedtest.Build(t, releasedtest.Source(t, releasedtest.Eleventh))
+	program := releasedtest.Build(t, releasedtest.Source(t, releasedtest.V16))
 	enginetest.Run(t, enginetest.Durable(), func(t *testing.T, url string) {
 		store := enginetest.Open(t, url)
 		importFile(t, store, "kind,status,id\npay,unknown,"+someID)

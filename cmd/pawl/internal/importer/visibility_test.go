@@ -137,8 +137,8 @@ func TestImportedActionMayHaveBeenCalledUnlessRevoked(t *testing.T) {
 }
 
 func TestVersion17ReadsTheEntryAndTheNotification(t *testing.T) {
-	releasedtest.SkipOlderUnlessLong(t, releasedtest.Twelfth)
-	program := releasedtest.Build(t, releasedtest.Source(t, releasedtest.Twelfth))
+	releasedtest.SkipOlderUnlessLong(t, releasedtest.V17)
+	program := releasedtest.Build(t, releasedtest.Source(t, releasedtest.V17))
 	enginetest.Run(t, enginetest.Durable(), func(t *testing.T, url string) {
 		store := enginetest.Open(t, url)
 		receiveOutcomes(t, store)
