@@ -52,6 +52,7 @@ func TestGoAPIStaysCompatible(t *testing.T) {
 
 // This test compares the default timings, and the exit code and HTTP status of each error class.
 func TestDefaultsAndErrorCodesAreUnchanged(t *testing.T) {
+	needtest.SecondTier(t, needtest.OlderVersions)
 	root := releasedtest.Root(t)
 	values := func(t *testing.T, source string) apiSurface {
 		run := command(t, source, "go", "run", root+"/test/released/testdata/values/main.go")
@@ -59,8 +60,9 @@ func TestDefaultsAndErrorCodesAreUnchanged(t *testing.T) {
 		f.add("the value ", decode[any](t, output(t, run, pinnedGo()...)))
 		return f
 	}
+	current := values(t, root)
 	eachRelease(t, func(t *testing.T, _ releasedtest.Release, source string) {
-		compare(t, source, root, values)
+		checkCompatible(t, values(t, source), current)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -45,12 +47,15 @@ credentials:
 // testScripts runs the scripts with which the older version tested its commands and exit codes.
 func (v versions) testScripts(t *testing.T) {
 	t.Run("current command", func(t *testing.T) {
-		v.runScripts(t, v.current, ".", nil)
+		scripts := scriptsToRunAlone(t, v.release)
+		if len(scripts) > 0 {
+			v.runScripts(t, v.current, scripts, nil)
+		}
 	})
 	if v.release == releasedtest.V01 {
 		t.Run("released command on a current server", func(t *testing.T) {
 			s := serve(t, v.current, deploy(t, v.current, "sqlite:pawl.db", plainConfig))
-			v.runScripts(t, v.released, `^(run|task)\.`, s)
+			v.runScripts(t, v.released, v.scriptsNamed(t, "run", "task"), s)
 		})
 		return
 	}
@@ -73,7 +78,7 @@ func (v versions) runOnServers(t *testing.T, commandBinary, serverBinary string)
 			t.Parallel()
 			dir := deploy(t, serverBinary, "sqlite:pawl.db", scriptsConfig)
 			store := "PAWL_STORE=sqlite:" + filepath.Join(dir, "pawl.db") // for the commands that need the store
-			v.runScripts(t, commandBinary, "^"+name+`\.`, serve(t, serverBinary, dir), store)
+			v.runScripts(t, commandBinary, v.scriptsNamed(t, name), serve(t, serverBinary, dir), store)
 		})
 	}
 }
@@ -85,21 +90,69 @@ var (
 	sentenceCheck = regexp.MustCompile(`(?m)^stdout '(\^warning|.*[a-z]+ [a-z]+ [a-z]+|2 of 4).*`)
 )
 
-// runScripts runs the released scripts whose names match a pattern. If s is nil, the commands work on a store.
-func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, variables ...string) {
-	from := filepath.Join(v.source, "cmd", "pawl", "testdata", "script")
-	to := t.TempDir()
-	rewriteHosts := hostRewriter(t)
-	scripts, err := os.ReadDir(from)
+// readScripts returns a release's scripts by their names, without the checks of texts for people.
+func readScripts(t *testing.T, release releasedtest.Release) map[string]string {
+	dir := filepath.Join(releasedtest.Source(t, release), "cmd", "pawl", "testdata", "script")
+	files, err := os.ReadDir(dir)
 	must.Succeed(t, err)
-	for _, script := range scripts {
-		if !regexp.MustCompile(pattern).MatchString(script.Name()) {
-			continue
-		}
-		text := errorCheck.ReplaceAllString(read(t, from, script.Name()), "")
-		if v.release != releasedtest.V01 {
+	if len(files) == 0 {
+		t.Fatal("the release has no scripts")
+	}
+	scripts := map[string]string{}
+	for _, file := range files {
+		text := errorCheck.ReplaceAllString(read(t, dir, file.Name()), "")
+		if release != releasedtest.V01 {
 			text = sentenceCheck.ReplaceAllString(text, "")
 		}
+		scripts[strings.TrimSuffix(file.Name(), ".txtar")] = text
+	}
+	return scripts
+}
+
+// scriptsNamed returns some of the release's scripts.
+func (v versions) scriptsNamed(t *testing.T, names ...string) map[string]string {
+	scripts := readScripts(t, v.release)
+	maps.DeleteFunc(scripts, func(name, _ string) bool { return !slices.Contains(names, name) })
+	return scripts
+}
+
+// scriptsToRunAlone returns the scripts for the current command on a store. No released program takes part, so a script
+// that the next release has unchanged is left to that release. The newest release runs all of its own.
+func scriptsToRunAlone(t *testing.T, release releasedtest.Release) map[string]string {
+	scripts := readScripts(t, release)
+	if next, ok := release.Next(); ok {
+		later := readScripts(t, next)
+		maps.DeleteFunc(scripts, func(name, text string) bool { return later[name] == text })
+	}
+	return scripts
+}
+
+func TestEveryDistinctScriptRuns(t *testing.T) {
+	needtest.LongOnly(t, needtest.OlderVersions)
+	runs := map[string]bool{}
+	var total, selected int
+	for _, release := range releasedtest.Releases() {
+		for _, text := range scriptsToRunAlone(t, release) {
+			runs[text] = true
+			selected++
+		}
+	}
+	for _, release := range releasedtest.Releases() {
+		for name, text := range readScripts(t, release) {
+			total++
+			if !runs[text] {
+				t.Errorf("no release runs the script %s of %s", name, release)
+			}
+		}
+	}
+	t.Logf("of %d scripts, %d are distinct, and %d run", total, len(runs), selected)
+}
+
+// runScripts runs released scripts. If s is nil, the commands work on a store.
+func (v versions) runScripts(t *testing.T, binary string, scripts map[string]string, s *server, variables ...string) {
+	dir := t.TempDir()
+	rewriteHosts := hostRewriter(t)
+	for name, text := range scripts {
 		if binary == v.current {
 			text = fixExpectations(text)
 		}
@@ -107,13 +160,13 @@ func (v versions) runScripts(t *testing.T, binary, pattern string, s *server, va
 			const admit = " pawl task admit --grant t-1 "
 			text = strings.ReplaceAll(text, "exits 3"+admit, "exits 4"+admit)
 		}
-		write(t, to, script.Name(), rewriteHosts(text))
+		write(t, dir, name+".txtar", rewriteHosts(text))
 	}
 	if s != nil {
 		variables = append(variables, "PAWL_SERVER="+s.url, "PAWL_TOKEN="+bearer)
 	}
 	testscript.Run(t, testscript.Params{
-		Dir:  to,
+		Dir:  dir,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
 		Condition: func(name string) (bool, error) {
 			return name == "server" && s != nil, nil
