@@ -9,7 +9,10 @@ permissions:
 jobs:
   long:
     uses: ./.github/workflows/make.yml
-    with: {targets: long}
+    with: {targets: long-current}
+
+  released: # the rest of make long
+    uses: ./.github/workflows/released.yml
 
   fresh-seeds:
     runs-on: ubuntu-latest

@@ -18,8 +18,12 @@ jobs:
       - run: make test
       - run: make vulnerabilities
 
+  released:
+    uses: ./.github/workflows/released.yml
+    permissions: {contents: read}
+
   release:
-    needs: test
+    needs: [test, released]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:

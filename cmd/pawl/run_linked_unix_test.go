@@ -62,6 +62,7 @@ func TestRun_OneIDRunsOnceWithALimitedToken(t *testing.T) {
 
 // This server never says that the caller has no request.
 func TestRun_OneIDRunsOnceWithALimitedTokenOnVersion13(t *testing.T) {
+	releasedtest.SkipOlderUnlessLong(t, releasedtest.V13)
 	t.Parallel()
 	checkOneRunWithALimitedToken(t, releasedtest.Build(t, releasedtest.Source(t, releasedtest.V13)))
 }
