@@ -65,7 +65,7 @@ func (state *storeState) countUnlisted(ctx context.Context, s driver.Store, f *f
 		}
 		for _, op := range page.Items { // newest first
 			// A running instance's new work is newer than both the export and the invalidation.
-			isNewWork := f.isExport && op.CreatedAt.After(newest) && op.Standing < driver.ManyStanding
+			isNewWork := f.isExport && op.CreatedAt.After(newest) && !rules.HasAssumedCalls(op)
 			if f.byID[op.ID] == nil && !isNewWork && !rules.IsImported(op) {
 				state.unlisted++
 				state.oldestUnlisted = driver.Position{At: op.CreatedAt, ID: op.ID}

@@ -1,0 +1,37 @@
+package rules
+
+import "github.com/pawl-go/pawl/driver"
+
+// An operation's Standing is the sum of two counts: the call permits that its owners hold, and driver.ManyStanding for
+// each invalidation or import that had to assume calls of which the store has no record.
+
+// HasAssumedCalls reports whether an invalidation or an import has assumed that op called the provider.
+func HasAssumedCalls(op driver.Operation) bool {
+	return op.Standing >= driver.ManyStanding
+}
+
+// assumeLostCalls makes op count as called several times, so that the failure of one call can't settle it.
+func assumeLostCalls(op *driver.Operation) {
+	op.Standing += driver.ManyStanding
+}
+
+// recordOneCall makes a newly imported operation count as called once.
+func recordOneCall(op *driver.Operation) {
+	op.Standing = 1
+}
+
+// countOwnPermits returns op's outstanding permits without the assumed ones, unless mayHideOwnPermits is true.
+func countOwnPermits(op driver.Operation) int {
+	return op.Standing % driver.ManyStanding
+}
+
+// mayHideOwnPermits reports whether op had so many owners that their permits can look like assumed ones. Each owner
+// gets at most one.
+func mayHideOwnPermits(op driver.Operation) bool {
+	return op.Standing > 0 && op.Takeovers+1 >= driver.ManyStanding
+}
+
+// hasOwnCall reports whether op has an outstanding permit besides those that an invalidation or an import has assumed.
+func hasOwnCall(op driver.Operation) bool {
+	return !IsImported(op) && (countOwnPermits(op) > 0 || mayHideOwnPermits(op))
+}
