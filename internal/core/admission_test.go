@@ -209,6 +209,21 @@ func TestCase_CA25_CA26_CF1_OneApprovalIsOneGrant(t *testing.T) {
 	})
 }
 
+// A retry without an intent has no kind to compare with the limits, so Pawl must replay it before that check.
+func TestRetryWithoutAnIntentWorksWithinLimitedKinds(t *testing.T) { // [A8]
+	scenario(t, func(w *fixture) {
+		p := w.start()
+		r := w.issue(p, "ticket-42")
+		credits := p.Within(pawl.Limits{Kinds: []string{credit250.Kind()}})
+		first, err := credits.Execute(w.Context(), r)
+		w.must(err)
+		if again, err := credits.Execute(w.Context(), r); err != nil || again.ID != first.ID {
+			w.Errorf("the retry got %+v and the error %v, want the first operation", again, err)
+		}
+		w.wantOutcome(p, r, first.Status, 1)
+	})
+}
+
 func TestCase_CA27_CB15_WhatIsOutsideLooksAsIfItDidntExist(t *testing.T) { // [S1]
 	scenario(t, func(w *fixture) {
 		p := w.start()
