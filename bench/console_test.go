@@ -29,16 +29,10 @@ import (
 
 // BenchmarkConsole compares each page on 10,000 and on 1,000,000 operations, each with 3,000 requests. A cell is the
 // server's median time for 21 requests. With -short, it runs on two small stores.
-func BenchmarkConsole(b *testing.B) { onEngines(b, comparePages) }
-
-// BenchmarkWarning measures a request's page, which searches many requests for duplicates. With -short, it runs on a
-// small store and reports nothing.
-func BenchmarkWarning(b *testing.B) { onEngines(b, measureWarning) }
-
-func onEngines(b *testing.B, measure func(b *testing.B, engine string, newSite func(n int) *site)) {
+func BenchmarkConsole(b *testing.B) {
 	b.Run("postgres", func(b *testing.B) {
 		server := startPostgres(b)
-		measure(b, "PostgreSQL", func(n int) *site {
+		comparePages(b, "PostgreSQL", func(n int) *site {
 			dsn := server.Database(b)
 			s, err := pgstore.Open(b.Context(), dsn, &pgstore.Options{Logger: bench.WarningLogger()})
 			must.Succeed(b, err)
@@ -46,13 +40,12 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, newSite f
 				"@.", "pawl.",
 				"@id", "gen_random_uuid()",
 				"@at", "now() - (@n - n) * interval '10 ms'",
-				"@day", "interval '1 day'",
 				"@before", "SELECT",
 				"@after", "VACUUM ANALYZE; CHECKPOINT"))
 		})
 	})
 	b.Run("sqlite", func(b *testing.B) {
-		measure(b, "SQLite", func(n int) *site {
+		comparePages(b, "SQLite", func(n int) *site {
 			path := filepath.Join(diskTempDir(b), "pawl.db")
 			s, err := sqlitestore.Open(b.Context(), path, nil)
 			must.Succeed(b, err)
@@ -60,7 +53,6 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, newSite f
 				"@.", "pawl_",
 				"@id", "randomblob(16)",
 				"@at", fmt.Sprint(time.Now().UnixMicro(), " - (@n - n) * 10000"),
-				"@day", fmt.Sprint((24*time.Hour).Microseconds()),
 				"@before", "PRAGMA cache_size = -1000000",
 				"@after", "PRAGMA wal_checkpoint(TRUNCATE)"))
 		})
@@ -70,7 +62,6 @@ func onEngines(b *testing.B, measure func(b *testing.B, engine string, newSite f
 // site is a console on a filled store.
 type site struct {
 	store    driver.Store
-	desk     *approvals.Desk
 	gates    access.Gates
 	migrate  func()                             // indexes the rows that fill has added
 	fill     func(n int, statements string)     // runs SQL, in which @n is n
@@ -88,17 +79,6 @@ func (s *site) fillForPages(n int) {
 			@at, CASE WHEN n > 20 THEN 60 ELSE 30 END, CASE WHEN n > 20 THEN @at END, CASE WHEN n BETWEEN 21 AND 40 THEN 2 ELSE 0 END, '', '', 2, 0, 1, 0, 0
 		FROM numbers;
 		INSERT INTO @.grants SELECT id, issuer, namespace, name, 'bob', '', tenant, principal, kind, details, created_at, created_at, 0 FROM @.operations;
-		@after`)
-}
-
-// fillWithRequests adds old requests of one kind and tenant, each with its own details.
-func (s *site) fillWithRequests(n int) {
-	progress("filling a store with %d requests", n)
-	s.fill(n, `@before;
-		WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < @n)
-		INSERT INTO @.requests (id, kind, identity_provider, tenant, principal, asked_at, answer_by, epoch, stage, notice_failed, record)
-		SELECT @id, kind, '', tenant, principal, @at - @day, answer_by, 0, 0, false, replace(record, '1.00', n || '.50')
-		FROM numbers, @.requests;
 		@after`)
 }
 
@@ -160,7 +140,7 @@ func newFilledSite(b *testing.B, s driver.Store, engine, dsn string, n int, dial
 	server, err := service.New(b.Context(), gate, service.Tokens{}.Authenticate, &service.Options{Approvals: desk})
 	must.Succeed(b, err)
 	server.Stop() // it would check the store during the measurement
-	pages := &site{store: s, desk: desk, gates: gates.WithDesk(desk)}
+	pages := &site{store: s, gates: gates.WithDesk(desk)}
 	pages.migrate = func() {
 		if engine == "sqlite" { // PostgreSQL maintains its indexes itself
 			must.Succeed(b, sqlitestore.Migrate(b.Context(), dsn, nil))
@@ -203,36 +183,6 @@ const pagePasses = 21
 
 func medianMilliseconds(all []time.Duration) float64 {
 	return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
-}
-
-func measureWarning(b *testing.B, engine string, newSite func(n int) *site) {
-	operations, requests := 1_000_000, 100_000
-	if testing.Short() {
-		operations, requests = 20_000, 20_000
-	}
-	s := newSite(operations)
-	var first, again []time.Duration
-	s.fillWithRequests(requests)
-	s.migrate()
-	for i := range pagePasses {
-		id := fmt.Sprint("new-", i)
-		_, _ = s.desk.Ask(b.Context(), approvals.Request{
-			ID: id, For: pawl.Caller{Principal: "alice", Tenant: "acme"}, Intent: payout{id},
-		})
-		address := "/requests/" + rules.GrantOperationID(s.store.Identity(), "acme", id).String()
-		first = append(first, s.timePage(address))
-		again = append(again, s.timePage(address))
-	}
-	lines := []string{
-		"| on " + engine + " | time |",
-		"|---|---|",
-		fmt.Sprintf("| One request among 100,000, for the first time | %.1f ms |", medianMilliseconds(first)),
-		fmt.Sprintf("| The same request again | %.1f ms |", medianMilliseconds(again)),
-	}
-	b.Log("\n" + strings.Join(lines, "\n"))
-	if !testing.Short() {
-		writeSection(b, "warning on "+engine, lines...)
-	}
 }
 
 func comparePages(b *testing.B, engine string, newSite func(n int) *site) {
