@@ -141,14 +141,18 @@ func firstPage(b *testing.B, server *pgtest.Server, engine string, n int, mix re
 	}); !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrExpired) {
 		b.Fatal(err)
 	}
+	// This read saves an expiry. Otherwise, each list would try to save it for every copy during PurgeMargin.
+	_, err = desk.Get(ctx, bob, "t")
+	must.Succeed(b, err)
 	const copies = `WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < %d) INSERT INTO %s
 		SELECT %s, kind, identity_provider, tenant, principal, asked_at - n * %s, epoch, %d, stage_until, notice_at, notice_failed, %s FROM %[2]s, c`
 	if file, ok := p.Gate.Store().(*sqlitestore.Store); ok {
+		const onlyOriginal = " WHERE pawl_requests.rowid = (SELECT min(rowid) FROM pawl_requests)"
 		for range n / 1000 { // a transaction has a time limit
 			must.Succeed(b, file.InTx(ctx, func(ctx context.Context, tx *sqlitestore.Tx, _ driver.Writer) error {
 				_, err := tx.ExecContext(ctx,
 					fmt.Sprintf(copies, 1000, "pawl_requests", "randomblob(16)", "1000, answer_by",
-						mix.stage, mix.recordSQL("hex(randomblob(16))"))+" WHERE pawl_requests.rowid = 1")
+						mix.stage, mix.recordSQL("hex(randomblob(16))"))+onlyOriginal)
 				return err
 			}))
 		}
