@@ -18,6 +18,7 @@ import (
 //   - [Store.Erase], unless it rejects the call or the operation is already erased.
 //   - [Approver.Release], if the kind required approval.
 //   - [Store.RaiseEpoch].
+//   - [Pauser.Pause], and [Pauser.Resume] if the kind was paused.
 //   - The calls that change the stored timings, such as [Retainer.RetainKeys], if the store has them.
 //
 // If the audit log's table is missing, these calls still succeed, and log a warning.
@@ -36,13 +37,13 @@ const MinAdminLogRetention = 400 * 24 * time.Hour
 // AdminEntry is one entry in the audit log. Create it with [NewAdminEntry].
 type AdminEntry struct {
 	Position        // the store's time of the change, and a random ID
-	Type     string // "erase", "release", "invalidate-grants", "import", or "change-timings"
+	Type     string // "erase", "release", "invalidate-grants", "import", "change-timings", "pause", or "resume"
 	By       string // the name from WithActor, if any
 
 	Operation  OperationID // the erased operation
-	Kind       string      // that operation's kind, or the kind passed to Release
+	Kind       string      // that operation's kind, or the kind that was released, paused, or resumed
 	TenantHash string      // [Identity.HashTenant] of that operation's tenant, whose name must not be kept
-	Change     string      // the old and new timings, or a summary of an import, for people; at most 1 KiB
+	Change     string      // the old and new timings, an import's summary, or a pause's reason; at most 1 KiB
 }
 
 // AdminFilter selects audit log entries. A nil field matches everything, and an empty non-nil list matches nothing.

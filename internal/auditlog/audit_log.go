@@ -32,6 +32,21 @@ func ReleaseEntry(ctx context.Context, kind string) driver.AdminEntry {
 	return e
 }
 
+// PauseEntry returns the audit log entry for pausing a kind.
+func PauseEntry(ctx context.Context, kind, reason string) driver.AdminEntry {
+	e := driver.NewAdminEntry(ctx, rules.AdminPause)
+	e.Kind = kind
+	e.Change = reason
+	return e
+}
+
+// ResumeEntry returns the audit log entry for resuming a kind.
+func ResumeEntry(ctx context.Context, kind string) driver.AdminEntry {
+	e := driver.NewAdminEntry(ctx, rules.AdminResume)
+	e.Kind = kind
+	return e
+}
+
 // TimingsEntry returns the audit log entry for a change to the timings that all instances share. others describes any
 // additional changes in the same write.
 func TimingsEntry(ctx context.Context, from, to timings.Agreed, others ...string) driver.AdminEntry {

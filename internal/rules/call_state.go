@@ -18,7 +18,7 @@ const (
 // CallStateOf returns the CallState of op, which can be nil.
 func CallStateOf(op *driver.Operation) CallState {
 	switch {
-	case op == nil || op.SettledBy != "" || op.Standing == 0 && (op.Status.Settled() || op.Reason == HeldReason):
+	case op == nil || op.SettledBy != "" || op.Standing == 0 && (op.Status.Settled() || wasOnlyHeld(op.Reason)):
 		return CallInconclusive
 	case op.Status.Settled() && wasSettledByItsCall(op), AwaitsProvider(op.Reason) && op.Entries == 0:
 		return CallAnswered

@@ -80,9 +80,13 @@ func isOverdueTool(op driver.Operation) bool {
 
 // ToolEndedAt returns when a tool call ended without a known success, or zero for any other operation. That is the end
 // of its last lease. An overdue tool outlives its lease, so the change that records its end also updates LeaseUntil.
+// An unsent call stays ahead of later ones without a lease, so it ends only when it fails [T5].
 func ToolEndedAt(op driver.Operation) time.Time {
 	if !IsToolKind(op.Intent.Kind) || op.Status.Open() || op.Status == driver.Succeeded {
 		return time.Time{}
+	}
+	if op.Status == driver.Failed && op.Standing == 0 {
+		return op.SettledAt
 	}
 	return op.LeaseUntil
 }

@@ -1,0 +1,106 @@
+package rules
+
+import (
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/timings"
+)
+
+// This file decides what an operator's pause does to an operation. The store reports the pause in Operation.Paused. No
+// owner then gets a call permit [H1], and an unsent operation is held, so that its call window doesn't end [H2]. See
+// docs/internals/decisions/25-operator-pause.md.
+
+// MaxPausedKinds limits how many kinds are paused at once, because each admission on PostgreSQL reads all of them.
+const MaxPausedKinds = 100
+
+// AdmitPaused returns a new operation as a store inserts it while its kind is paused: without a call permit [H1].
+func AdmitPaused(op driver.Operation) driver.Operation {
+	op.Paused = true
+	op.Standing = 0
+	op.Permitted = 0
+	return op
+}
+
+// checkNotPaused denies a call permit while op's kind is paused [H1]. It must be a permit's last check, so that a pause
+// delays no failure or escalation.
+func checkNotPaused(op driver.Operation) error {
+	if !op.Paused {
+		return nil
+	}
+	why := "an operator has paused its kind, and it can still run after the resume"
+	if NeverCalled(op) {
+		why = "it hasn't started, because " + why
+	}
+	return newPermitError(op, ReasonPaused, why)
+}
+
+// PausedTxError returns the error that rolls back a transaction of a paused kind. Only its caller has the
+// transaction's function, so it can't be held.
+func PausedTxError() error {
+	const text = "the action hasn't started, because an operator has paused its kind; " +
+		"it can still run, so retry the same request after the resume"
+	return &driver.Error{Class: driver.ErrNotConfirmed, Reason: ReasonPaused, Text: text}
+}
+
+// HoldPaused is like [Hold], for an operator's pause. It also moves the end of the call window ahead [H2].
+//
+// retryWindow is the kind's [RetryWindow]. Versions up to 1.4 retry a call until the window ends, so after a rollback,
+// only this limit keeps their retries within the provider's key retention [H3].
+func HoldPaused(op driver.Operation, delay, retryWindow time.Duration, now time.Time) driver.Change {
+	if !CanHold(op, now) {
+		return driver.Change{}
+	}
+	window := max(op.CallBy.Sub(now), timings.PausedCallWindow)
+	if retryWindow > 0 {
+		window = min(window, retryWindow)
+	}
+	op.CallBy = now.Add(window).Truncate(time.Microsecond)
+	return holdWithReason(op, PausedReason, min(delay, window/3), now) // the next hold can be late
+}
+
+// ReleasePaused returns the change for an owner that a pause has denied a call permit. It ends the lease, so that an
+// operator can resolve op. An owner that already holds a permit must release it itself, because only it knows whether
+// it has called the provider.
+func ReleasePaused(op driver.Operation, owner Owner, delay, retryWindow time.Duration, now time.Time) driver.Change {
+	if owner.HoldsPermit(op) {
+		return driver.Change{}
+	}
+	if NeverCalled(op) {
+		return HoldPaused(op, delay, retryWindow, now)
+	}
+	// The provider's keys still expire, so an uncertain operation keeps its call window.
+	c := changeBuilder{next: op, now: now, write: true}
+	c.releaseOwnership(delay)
+	return c.build()
+}
+
+// AfterResume returns op as a takeover must see it. If a pause has held op and has ended, op is due at once, and gets
+// a new call window of the kind's own length. A long backlog therefore doesn't use up that window, and an escalation
+// isn't a day late. A window that has ended never reopens.
+func AfterResume(op driver.Operation, callWindow time.Duration, now time.Time) driver.Operation {
+	if op.Paused || !IsHeldByOperator(op) || !CanHold(op, now) {
+		return op
+	}
+	op.CallBy = now.Add(callWindow).Truncate(time.Microsecond)
+	op.RecoverAt = time.Time{}
+	op.Reason = reasonBeforeHold(op.Reason)
+	return op
+}
+
+// IsPausedReason reports whether [HoldPaused] wrote a reason.
+func IsPausedReason(reason string) bool { return strings.HasPrefix(reason, PausedReason) }
+
+// IsHeldByOperator reports whether an operator's pause has held op, and no process has taken it over since. The pause
+// can have ended.
+func IsHeldByOperator(op driver.Operation) bool { return NeverCalled(op) && IsPausedReason(op.Reason) }
+
+// quoteIfPaused keeps a reported reason from passing for a hold, which would restart the call window. A handler can
+// pass on the reason of another operation.
+func quoteIfPaused(reason string) string {
+	if IsPausedReason(reason) {
+		return truncateUTF8("reported: "+reason, MaxReason)
+	}
+	return reason
+}
