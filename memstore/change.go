@@ -2,6 +2,7 @@ package memstore
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -38,6 +39,7 @@ func (s *Store) Change(ctx context.Context, id driver.OperationID, decide driver
 // applyDecision writes the change that decide returns, even if decide also returns an error. For example, a rejected
 // report can still add a log entry.
 func (s *Store) applyDecision(o driver.Operation, now time.Time, decide driver.Decision) (driver.Change, error) {
+	o.Paused = slices.Contains(s.paused, o.Intent.Kind)
 	c, err := decide(o, now)
 	if c.Write {
 		r := s.rows[o.ID]

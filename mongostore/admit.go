@@ -38,6 +38,9 @@ func (s *Store) admit(ctx context.Context, n driver.NewOperation) (o driver.Oper
 			v.validUntil = end // [A4]
 		}
 		o = n.At(v.now, expiry)
+		if slices.Contains(v.Paused, n.Intent.Kind) {
+			o = rules.AdmitPaused(o)
+		}
 		r.Operation, r.Epoch = &o, v.Epoch.Number
 		return true, nil
 	})

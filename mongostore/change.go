@@ -35,7 +35,7 @@ func (s *Store) change(
 		var decideErr error
 		_, wrote, err := s.tryEdit(ctx, r, func(r *row, v *view) (bool, error) { // [M1, O4]
 			var c driver.Change
-			c, decideErr = decide(*r.Operation, v.now)
+			c, decideErr = decide(v.markIfPaused(*r.Operation), v.now)
 			r.apply(c)
 			// Write even if nothing changed, to release the advisory lock and to confirm the read [A13].
 			return true, nil
@@ -97,7 +97,7 @@ func (s *Store) TakeOver(ctx context.Context, q driver.Stalled, decide driver.De
 		rows, err = s.swapRows(ctx, rows, func(r *row, v view) bool { // [O2]
 			var c driver.Change
 			if decideErr == nil && !v.now.Before(r.Since) { // check again: this view may be from a slower clock
-				c, decideErr = decide(*r.Operation, v.now)
+				c, decideErr = decide(v.markIfPaused(*r.Operation), v.now)
 			}
 			return r.apply(c)
 		})

@@ -162,6 +162,7 @@ func TestRolesAndJournal(t *testing.T) { // [A11]
 	wantError(t, errorOf(Open(t.Context(), uriFor("pawl:p"), nil)), driver.ErrMisconfigured, "clusterMonitor")
 	server.RetryCommand(`{"grantRolesToUser": "pawl", "roles": ["clusterMonitor"]}`)
 	testExecuteTx(t, uriFor("pawl:p"))
+	testPauseReachesEveryInstance(t, uriFor("pawl:p"))
 	server.RetryCommand(`{"replSetReconfig": {"_id": "set", "version": 9, "members": [{"_id": 0, "host": %q}], `+
 		`"writeConcernMajorityJournalDefault": false}}`, server.Address)
 	wantOpenError(t, uriFor("pawl:p"), Options{}, "rs.reconfig")

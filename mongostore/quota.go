@@ -22,7 +22,7 @@ func (s *Store) RequireCounting(ctx context.Context) error {
 		}
 		raised, err := s.updateSettings(ctx, func(m *settings, _ time.Time) bool {
 			before := m.Format
-			m.Format = quotaFormat
+			m.Format = max(m.Format, quotaFormat) // a pause has a higher format
 			return m.Format != before
 		})
 		if err != nil || raised.Counting {
@@ -55,7 +55,7 @@ func (s *Store) TakePlace(ctx context.Context, p driver.Place) (bool, error) {
 			if err != nil {
 				return false, err
 			}
-			if v.Format != quotaFormat {
+			if v.Format < quotaFormat {
 				return false, rules.QuotasDisabledError()
 			}
 			taken, err := s.takeQuotaSlot(ctx, p, v)

@@ -46,11 +46,16 @@ type settings struct {
 	GuardsInForce    int       // how many of those additions have completed drainWrites
 	NoticesSince     time.Time // operations that were settled earlier get no notification
 
-	// Counting is true once Format is quotaFormat and no write by an older version can still take effect.
+	// Counting is true once quotas are enabled, and no write by an older version can still take effect.
 	Counting bool `bson:",omitempty"`
+
+	// Paused has the kinds that an operator has paused, sorted. Unless it is empty, Format is rules.PausedVersion.
+	Paused []string `bson:",omitempty"`
 }
 
-func (m settings) hasKnownFormat() bool { return m.Format == baseFormat || m.Format == quotaFormat }
+func (m settings) hasKnownFormat() bool {
+	return m.Format == baseFormat || m.Format == quotaFormat || m.Format == rules.PausedVersion
+}
 
 // loadIdentity sets the store's identity from the settings, and returns their conflicts with this instance's
 // version and options.

@@ -73,6 +73,7 @@ func suite(t *testing.T, servers []*mongotest.Server) {
 		"busy transactions": testBusyTransactions, "an old reading": testStaleSnapshot, "a late commit": testCommitTimeout,
 		"slow lists":        testSlowLists,
 		"required counting": testRequireCountingWaits, "the largest count": testLargestQuota, "claims by rule": testClaimsCountPerRule,
+		"a pause":    testPauseReachesEveryInstance,
 		"must exist": testMustExist, "half a change": testInterruptedChanges,
 	} {
 		t.Run(name, func(t *testing.T) {

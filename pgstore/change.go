@@ -21,7 +21,7 @@ type lockedOperation struct {
 func (s *Store) lockStatement(name namedsql.Name, args ...any) (statement, *[]lockedOperation) {
 	found := &[]lockedOperation{}
 	return statement{sql: s.sql[name], args: args, scanRow: scanColumns(func(c columns) {
-		*found = append(*found, lockedOperation{now: c.time(), operation: c.operation()})
+		*found = append(*found, lockedOperation{now: c.time(), operation: c.lockedOperation()})
 	})}, found
 }
 
@@ -91,7 +91,7 @@ func (s *Store) runChangeBatch(ctx context.Context, sess session, batch []*rowRe
 	var now time.Time
 	changes := make([]driver.Change, len(batch))
 	for i, r := range batch {
-		r.readColumns = func(c columns) { now, changes[i].Next = c.time(), c.operation() }
+		r.readColumns = func(c columns) { now, changes[i].Next = c.time(), c.lockedOperation() }
 	}
 	if err := sess.prepareWrites(ctx, s.changeWriteSQL()); err != nil {
 		return err
@@ -148,6 +148,7 @@ func (s *Store) changeStatements(changes []driver.Change) (stmts []statement) {
 			(*nullTime)(&o.SettledAt), &o.SettledBy, int64(o.Fence),
 			(*nullTime)(&o.OwnedSince), (*nullTime)(&o.LeaseUntil), (*nullTime)(&o.RecoverAt),
 			int64(o.Takeovers), int64(o.Standing), int64(o.Permitted), int16(o.Marks), int64(o.Entries),
+			(*nullTime)(&o.CallBy),
 		})
 		for _, e := range changes[i].Entries {
 			entries = append(entries, []any{

@@ -100,7 +100,7 @@ func (s *Store) performTx(
 	t := &userTx{s: s, source: source}
 	first := statement{sql: s.sql[a.name+"_tx"], args: a.args, readRow: func(c columns) {
 		a.acceptRow(c)
-		t.startedAt = slices.Clone(c[3])
+		t.startedAt = slices.Clone(c[4])
 	}}
 	var settled time.Time
 	err = t.run(ctx, first, func(ctx context.Context, tx pgx.Tx) ([]statement, error) {

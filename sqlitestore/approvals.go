@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -50,10 +51,10 @@ func (s *Store) Release(ctx context.Context, kind string) error {
 	})
 }
 
-// changeGuarded runs a statement that changes the guarded kinds, and invalidates their cache.
+// changeGuarded runs a statement that changes the table of guarded kinds, and invalidates its cache.
 func (t *txn) changeGuarded(name namedsql.Name, kinds any) (err error) {
 	if t.hasRequests() {
-		t.cached.guarded = nil
+		t.cached.kinds = nil
 		_, err = t.write(name, kinds)
 	}
 	return err
@@ -68,17 +69,39 @@ func (s *Store) Guarded(ctx context.Context) (kinds []string, err error) {
 	return slices.Clone(kinds), err
 }
 
-// guardedKinds returns the kinds that require approval. They are cached with the metadata, so most admissions
-// need no query for them.
+// guardedKinds returns the kinds that require approval.
 func (t *txn) guardedKinds() ([]string, error) {
-	if t.hasRequests() && t.cached.guarded == nil {
-		kinds := []string{}
-		if err := t.forEach("list_guarded", func(r *row) { kinds = append(kinds, r.text()) }); err != nil {
-			return nil, err
-		}
-		t.cached.guarded = kinds
+	kinds, err := t.kindRules()
+	return kinds.guarded, err
+}
+
+// kindRules is the content of the table of guarded kinds. Each list is sorted.
+type kindRules struct {
+	guarded []string // the kinds that require approval
+	paused  []string // the kinds that an operator has paused
+}
+
+// kindRules reads the table of guarded kinds. It is cached with the metadata, so most admissions need no query for it.
+func (t *txn) kindRules() (kindRules, error) {
+	if !t.hasRequests() {
+		return kindRules{}, nil
 	}
-	return t.cached.guarded, nil
+	if t.cached.kinds != nil {
+		return *t.cached.kinds, nil
+	}
+	var kinds kindRules
+	err := t.forEach("list_guarded", func(r *row) {
+		if kind, isPaused := strings.CutPrefix(r.text(), rules.PausedPrefix); isPaused {
+			kinds.paused = append(kinds.paused, kind)
+		} else {
+			kinds.guarded = append(kinds.guarded, kind)
+		}
+	})
+	if err != nil {
+		return kindRules{}, err
+	}
+	t.cached.kinds = &kinds
+	return kinds, nil
 }
 
 func (t *txn) findRequest(id driver.OperationID) (q *driver.Request, err error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 	"github.com/pawl-go/pawl/internal/storekit/storemove"
 )
@@ -216,7 +217,7 @@ func decodeTimings(text string, h hooks) (a storedTimings, version int, err erro
 			Cause: storemove.ErrSealed,
 		}
 	}
-	if version = wrapped.Version; version != 0 &&
+	if version = wrapped.Version; version != 0 && version != rules.PausedVersion &&
 		!slices.ContainsFunc(h.capabilities(), func(c capability) bool { return c.ruleVersion == version }) {
 		return a, 0, driver.Errorf(driver.ErrMisconfigured,
 			"the tables have the version %d: "+unknownVersionMessage, version)

@@ -2,16 +2,18 @@
 -- docs/internals/sql.md explains the column names, the status codes, and the @macros.
 
 -- name: part_guarded
--- The kinds that require approval. An instance without the approval tables substitutes an empty array, which is
--- safe because the first approval rule locks that instance out.
-ARRAY(SELECT k.kind FROM pawl.guarded_kinds AS k ORDER BY k.kind)
+-- The kinds that require approval, and with @pause_prefix, the paused ones. An instance without the approval tables
+-- substitutes an empty array, which is safe because the first approval rule or pause locks that instance out.
+ARRAY(SELECT k.kind FROM pawl.guarded_kinds AS k)
 
 -- name: insert_guarded
 -- Makes the kinds $1 require approval [Q5].
 INSERT INTO pawl.guarded_kinds SELECT unnest($1::text[]) ON CONFLICT DO NOTHING
 
 -- name: guarded
-SELECT unnest(@guarded) FROM pawl.meta AS m WHERE m.one AND @session
+SELECT k.kind FROM unnest(@guarded) AS k (kind), pawl.meta AS m
+ WHERE NOT starts_with(k.kind, @pause_prefix) AND m.one AND @session
+ ORDER BY k.kind COLLATE "C"
 
 -- name: delete_guarded
 -- Lets the kind $1 run without approval again. Only an operator runs it [Q5].

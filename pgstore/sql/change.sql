@@ -42,13 +42,13 @@ WITH locked AS MATERIALIZED (
        AND (SELECT @session FROM pawl.meta AS m WHERE m.one)             -- [A1, A3, A11]
        FOR UPDATE
 )
-SELECT clock_timestamp(), @operation FROM locked AS o
+SELECT clock_timestamp(), @locked_operation FROM locked AS o
 
 -- name: lock_batch
 -- Like "lock", for a batch. The time in the last row is read after all waits for locks [O4].
 --
 -- $1 IDs
-SELECT o.id, clock_timestamp(), @operation
+SELECT o.id, clock_timestamp(), @locked_operation
   FROM (SELECT * FROM pawl.operations AS o
          WHERE o.id = ANY ($1::uuid[])
            AND (SELECT @batch_session FROM pawl.meta AS m WHERE m.one)           -- [A1, A3, A11]
@@ -72,7 +72,7 @@ WITH locked AS MATERIALIZED (
      LIMIT $4::integer
        FOR UPDATE SKIP LOCKED
 )
-SELECT clock_timestamp(), @operation FROM locked AS o ORDER BY o.recover_at
+SELECT clock_timestamp(), @locked_operation FROM locked AS o ORDER BY o.recover_at
 
 -- name: change
 -- Writes the new states of operations that this transaction has locked. Each parameter is an array with a value
@@ -80,12 +80,14 @@ SELECT clock_timestamp(), @operation FROM locked AS o ORDER BY o.recover_at
 UPDATE pawl.operations AS o
    SET status = n.status, result = n.result, reason = n.reason, settled_at = n.settled_at, settled_by = n.settled_by,
        fence = n.fence, owned_since = n.owned_since, lease_until = n.lease_until, recover_at = n.recover_at,
-       takeovers = n.takeovers, standing = n.standing, permitted = n.permitted, marks = n.marks, entries = n.entries
+       takeovers = n.takeovers, standing = n.standing, permitted = n.permitted, marks = n.marks, entries = n.entries,
+       call_by = n.call_by
   FROM (SELECT unnest($1::uuid[]) AS id, unnest($2::smallint[]) AS status, unnest($3::bytea[]) AS result, unnest($4::text[]) AS reason,
                unnest($5::timestamptz[]) AS settled_at, unnest($6::text[]) AS settled_by, unnest($7::bigint[]) AS fence,
                unnest($8::timestamptz[]) AS owned_since, unnest($9::timestamptz[]) AS lease_until,
                unnest($10::timestamptz[]) AS recover_at, unnest($11::bigint[]) AS takeovers, unnest($12::bigint[]) AS standing,
-               unnest($13::bigint[]) AS permitted, unnest($14::smallint[]) AS marks, unnest($15::bigint[]) AS entries) AS n
+               unnest($13::bigint[]) AS permitted, unnest($14::smallint[]) AS marks, unnest($15::bigint[]) AS entries,
+               unnest($16::timestamptz[]) AS call_by) AS n
  WHERE o.id = n.id AND o.id = ANY ($1::uuid[])
 
 -- name: insert_entries

@@ -8,6 +8,10 @@ o.id, o.issuer, o.namespace, o.name, o.kind, o.details, o.identity_provider, o.t
 o.created_at, o.grant_expiry, o.call_by, o.status, o.result, o.reason, o.settled_at, o.settled_by, o.fence, o.owned_since,
 o.lease_until, o.recover_at, o.takeovers, o.standing, o.permitted, o.marks, o.entries, o.erased
 
+-- name: part_locked_operation
+-- The columns of an operation, and whether its kind is paused [H1].
+@operation, (@pause_prefix || o.kind = ANY (@guarded))::integer
+
 -- name: part_records
 -- The columns of an operation and its grant.
 @operation,

@@ -9,7 +9,7 @@ INSERT INTO pawl.operations (
        created_at, owned_since, lease_until, settled_at, call_by, status, result, fence, standing, permitted, grant_expiry)
 SELECT n.id, n.issuer, n.namespace, n.name, n.kind, n.details, n.identity_provider, n.tenant, n.principal, n.scopes, n.generation,
        statement_timestamp(), statement_timestamp(), statement_timestamp() + n.lease, statement_timestamp(),
-       statement_timestamp() + n.call_window, 60, ''::bytea, n.fence + 1, n.permission::integer, n.fence * n.permission::integer,
+       statement_timestamp() + n.call_window, 60, ''::bytea, n.fence + 1, @first_permit, n.fence * @first_permit,
 
 -- name: succeed
 -- Completes the row that this transaction inserted with @insert_succeeded.

@@ -1,0 +1,28 @@
+-- The kinds that an operator has paused. Each is a row of guarded_kinds that starts with @pause_prefix.
+-- docs/internals/sql.md explains the column names, the status codes, and the @macros.
+
+-- name: paused
+SELECT substr(k.kind, length(@pause_prefix) + 1) FROM unnest(@guarded) AS k (kind), pawl.meta AS m
+ WHERE starts_with(k.kind, @pause_prefix) AND m.one AND @session
+ ORDER BY k.kind COLLATE "C"
+
+-- name: lock_pause
+-- Waits for other changes of the schema version, and returns a row if the kind $1 is paused. It blocks no admission.
+SELECT FROM pawl.meta AS m, pawl.guarded_kinds AS k
+ WHERE m.one AND @session AND k.kind = @pause_prefix || $1::text         -- [A1, A3, A11]
+   FOR UPDATE OF k FOR NO KEY UPDATE OF m
+
+-- name: insert_pause
+INSERT INTO pawl.guarded_kinds VALUES (@pause_prefix || $1::text) ON CONFLICT DO NOTHING
+
+-- name: delete_pause
+DELETE FROM pawl.guarded_kinds WHERE kind = @pause_prefix || $1::text
+
+-- name: lower_version
+-- Readmits older versions if no kind is paused anymore [H3]. See "raise_version".
+--
+-- $1 the version without a pause
+UPDATE pawl.meta AS m
+   SET version = $1::integer, revision = m.revision + $1::integer - m.version
+ WHERE m.one AND m.version = @pause_version
+   AND NOT EXISTS (SELECT FROM pawl.guarded_kinds AS k WHERE starts_with(k.kind, @pause_prefix))
