@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/core"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // replayOrReject responds when the handler didn't run, or its transaction failed. op and err are the gate's result. It
@@ -37,8 +38,11 @@ func (m *middleware) replayOrReject(w http.ResponseWriter, r *request, op driver
 }
 
 // pendingProblem describes an operation that has no final outcome. It returns 409, or 500 if the handler may have run
-// and its lease has expired, as after a crash.
+// and its lease has expired, as after a crash. During an operator's pause, it returns 503.
 func (m *middleware) pendingProblem(r *request, op driver.Operation) *Problem {
+	if rules.IsHeldByOperator(op) {
+		return pausedProblem()
+	}
 	switch abandoned, err := m.gate.IsAbandoned(r.http.Context(), op.ID); {
 	case err != nil:
 		failure := core.Event{Type: core.EventRepeat, Operation: op.ID, Kind: op.Intent.Kind, Err: err}
@@ -67,6 +71,12 @@ func notSentProblem(id driver.OperationID) *Problem {
 		p.OperationID = id.String()
 	}
 	return p
+}
+
+func pausedProblem() *Problem {
+	return newProblem(http.StatusServiceUnavailable, "unavailable",
+		"the request hasn't started, because an operator has paused such requests; "+
+			"it can still run, so retry it later with the same key")
 }
 
 // respondToPanic, which must be deferred, sends an error if the handler panicked before anything reached the client. It
@@ -126,6 +136,8 @@ func problemOf(err error) *Problem {
 	case class == driver.ErrFailed:
 		return newProblem(status, string(class),
 			"the first request with this key had no effect; if the action is still wanted, use a new key")
+	case driver.ReasonOf(err) == rules.ReasonPaused:
+		return pausedProblem()
 	case status == http.StatusServiceUnavailable:
 		return newProblem(status, "unavailable", "the database didn't confirm the request; retry it with the same key")
 	}

@@ -94,6 +94,7 @@ func testOnDatabase(t *testing.T, address string) {
 		echo201(w, r)
 	}).want(t, first201, 1)
 	t.Run("rollback", func(t *testing.T) { testRollback(t, db) })
+	t.Run("pause", func(t *testing.T) { testPausedTx(t, db) })
 	t.Run("commit", func(t *testing.T) { testCommit(t, db) })
 	t.Run("two instances", func(t *testing.T) { twoInstances(t, db, open(t, address)) })
 	t.Run("not sent", func(t *testing.T) { testNotSent(t, db.store, open(t, address).store) })

@@ -160,6 +160,12 @@ var mutants = []mutant{
 	{"admin log: lists all tenants", "&& isSelected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
 	{"admin log: ends with its operation", "retention := auditlog.AdminLogRetention(&s.identity.Timings)", "retention := min(s.identity.Timings.RetainOperations, auditlog.AdminLogRetention(&s.identity.Timings))", "the admin log outlasts"},
 
+	{"pause: admits with a permit", "o = rules.AdmitPaused(o)", "o.Paused = true", "a paused kind is admitted"},
+	{"pause: a decision doesn't see it", "o.Paused = slices.Contains(s.paused, o.Intent.Kind)", "_ = slices.Contains(s.paused, o.Intent.Kind)", "a decision sees"},
+	{"pause: is stored in the row", "o.Paused = false", "", "a decision sees"},
+	{"pause: a resume ends all pauses", "slices.Delete(s.paused, i, i+1)", "slices.Delete(s.paused, 0, max(i, len(s.paused)))", "paused kinds are listed"},
+	{"pause: no entry", "s.appendAuditEntry(auditlog.PauseEntry(ctx, kind, reason), now)", "_ = now", "a pause and a resume"},
+
 	{"a closed store says that nothing was admitted", "Class: class, Reason: rules.ReasonClosed", "Class: driver.ErrRefused, Reason: rules.ReasonClosed", "a closed store"},
 }
 

@@ -21,6 +21,7 @@ func RunTx[T any](t *testing.T, create New) {
 		"C-A13 an error rolls back the admission": checkTxRollsBack,
 		"a transaction is one commit":             checkTxCommits,
 		"one of many transactions wins a grant":   checkConcurrentTxs,
+		"a transaction sees the pause":            checkTxSeesThePause,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,6 +40,13 @@ func RunTx[T any](t *testing.T, create New) {
 		f := newFixture(t, create)
 		if s, ok := f.storeA.(driver.TxPerformer[T]); ok {
 			checkPerformTx(f, s)
+		}
+	})
+	t.Run("PerformTx sees the pause", func(t *testing.T) {
+		t.Parallel()
+		f := newFixture(t, create)
+		if s, ok := f.storeA.(driver.TxPerformer[T]); ok {
+			checkPerformTxSeesThePause(f, s)
 		}
 	})
 }

@@ -23,7 +23,7 @@ const (
 // retrying.
 type BlockedKinds struct {
 	Rejections []CredentialFailure
-	Pauses     []Pause
+	Pauses     []Pause // by the circuit breaker
 }
 
 // BlockedCount returns the number of findings.
@@ -89,7 +89,7 @@ func (u unsettledByKind) findBlocked(ctx context.Context, s driver.Store) (block
 		if i := slices.IndexFunc(sample, rules.WaitsForCredentials); i >= 0 {
 			blocked.Rejections = append(blocked.Rejections, CredentialFailure{Kind: kind, Operation: sample[i].ID})
 		}
-		if slices.ContainsFunc(sample, rules.IsHeld) {
+		if slices.ContainsFunc(sample, rules.IsHeldByBreaker) {
 			blocked.Pauses = append(blocked.Pauses, u.describePause(kind, sample))
 		}
 	}

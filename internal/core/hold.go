@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -11,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// This file connects each kind's breaker to the gate. It passes outcomes to the breaker, and holds the actions that
-// must wait, at admission and at takeover [G9].
+// This file passes outcomes to each kind's breaker. It also holds the actions that must wait, at admission and at
+// takeover, because the breaker [G9] or an operator [H2] has paused their kind.
 
 // maxCountedTakeovers excludes later retries from the failures, because a few bad actions can retry all day. A held
 // action makes its first call after one takeover. The first call that may have arrived always counts.
@@ -125,38 +126,67 @@ func (p *process) breakerOf(kind string) *breaker {
 
 // mustHold reports whether op must wait because its kind is paused.
 func (h *handler) mustHold(op *driver.Operation, now time.Time) bool {
-	return h.breaker != nil && rules.CanHold(*op, now) && h.breaker.mustWait(op, now)
+	return rules.CanHold(*op, now) && (op.Paused || h.breaker != nil && h.breaker.mustWait(op, now))
 }
 
-// planHold postpones op for about as long as it has waited, so that a long pause causes few writes.
-func planHold(op driver.Operation, now time.Time) (driver.Change, error) {
+// planHold returns the change for an operation that must wait.
+func (h *handler) planHold(op driver.Operation, now time.Time) driver.Change {
+	if op.Paused {
+		return rules.HoldPaused(op, holdDelay(op, now), h.retryWindow, now)
+	}
+	return rules.Hold(op, holdDelay(op, now), now)
+}
+
+// holdDelay returns about as long as op has waited, so that a long pause causes few writes.
+func holdDelay(op driver.Operation, now time.Time) time.Duration {
 	delay := min(max(now.Sub(op.CreatedAt), firstProbeInterval), maxRecoveryDelay)
-	return rules.Hold(op, delay/2+rand.N(delay/2), now), nil
+	return delay/2 + rand.N(delay/2)
+}
+
+// releaseIfPaused returns the change for an owner whose call permit was denied with err. After other denials than a
+// pause, the owner keeps its lease, and reports.
+func (h *handler) releaseIfPaused(op driver.Operation, ownership rules.Owner, err error, now time.Time) driver.Change {
+	if driver.ReasonOf(err) != rules.ReasonPaused {
+		return driver.Change{}
+	}
+	return rules.ReleasePaused(op, ownership, holdDelay(op, now), h.retryWindow, now)
+}
+
+// holdIfUnsent adds a hold to the change of a report that leaves an operation of a paused kind unsent. Otherwise, its
+// call window could end during the backoff [H2]. It doesn't shorten a delay that the provider has requested [G6].
+func (h *handler) holdIfUnsent(report driver.Change, outcome rules.Outcome, now time.Time) driver.Change {
+	if report.Next.Paused && rules.CanHold(report.Next, now) && outcome.RetryAfter == 0 {
+		report.Next = h.planHold(report.Next, now).Next
+	}
+	return report
 }
 
 // holdIfPaused reports whether a newly admitted operation must wait. If so, the owner must not run it.
 func (o *owner) holdIfPaused(ctx context.Context) bool {
-	if !o.handler.mustHold(&o.op, o.storeTime()) {
+	h, ownership := o.handler, o.ownership
+	if !h.mustHold(&o.op, o.storeTime()) {
 		return false
 	}
-	ownership := o.ownership
-	held, err := o.gate.changeOperation(ctx, o.op.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
-		if !ownership.Owns(op) { // a delayed hold must not end the next owner's lease
+	latest, err := o.gate.changeOperation(ctx, o.op.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+		// A delayed hold must not end the next owner's lease, or follow the end of the pause.
+		if !ownership.Owns(op) || !h.mustHold(&op, now) {
 			return driver.Change{}, nil
 		}
-		return planHold(op, now)
+		return h.planHold(op, now), nil
 	})
-	if err == nil { // otherwise, recovery holds it after the lease
-		o.op = held
+	if err != nil { // recovery holds it after the lease
+		return true
 	}
-	return true
+	o.op = latest
+	return !rules.NeverCalled(latest) || !ownership.OwesReport(latest)
 }
 
 // takeOverOrHold is like rules.TakeOver, but holds an operation that must wait. rules.IsOwned tells the two apart.
 func (h *handler) takeOverOrHold(op driver.Operation, source string, now time.Time) (driver.Change, error) {
+	op = rules.AfterResume(op, h.timings.CallWindow, now)
 	c, err := rules.TakeOver(op, h.timings.RecoveryLease, source, now)
 	if c.Write && h.mustHold(&op, now) {
-		return planHold(op, now)
+		return h.planHold(op, now), nil
 	}
 	return c, err
 }
@@ -170,17 +200,26 @@ func (g *Gate) takeOverBatch(
 		g.countUnreported(ctx, kind)
 	}
 	limit, stopwatch := due.Limit, wait.Start()
+	heldKinds := map[string]bool{}
 	for {
 		changed, err := g.store.TakeOver(ctx, due, decide)
 		for _, op := range changed {
 			if rules.IsOwned(op) {
 				taken = append(taken, op)
+			} else {
+				heldKinds[op.Intent.Kind] = true
 			}
 		}
-		outOfTime := stopwatch.Elapsed() > g.identity.Timings.StoreCallTimeout/2 // the new leases are running
-		if err != nil || len(changed) < due.Limit || len(taken) >= limit || outOfTime {
+		if err != nil || len(changed) < due.Limit || len(taken) >= limit {
 			return taken, err
 		}
 		due.Limit = limit - len(taken)
+		if stopwatch.Elapsed() > g.identity.Timings.StoreCallTimeout/2 {
+			// The new leases are running, so stop holding. A backlog of due holds must not hide other kinds [G4].
+			due.Kinds = slices.DeleteFunc(slices.Clone(due.Kinds), func(kind string) bool { return heldKinds[kind] })
+			if len(due.Kinds) == 0 {
+				return taken, nil
+			}
+		}
 	}
 }

@@ -35,7 +35,7 @@ func (g *Gate) EnableUnsentRecovery() {
 const unsentBatch = 1000
 
 // recoverUnsent fails the unsent operations whose call window has ended, and postpones the others (see
-// rules.PostponeOrFail).
+// rules.PostponeOrFail). During an operator's pause, it holds them.
 func (g *Gate) recoverUnsent(ctx context.Context) error {
 	if !g.recoversUnsent.Load() {
 		return nil
@@ -49,6 +49,9 @@ func (g *Gate) recoverUnsent(ctx context.Context) error {
 			mu.Lock()
 			defer mu.Unlock()
 			read[o.ID] = true
+			if o.Paused && rules.AwaitsClient(o) && rules.CanHold(o, now) && !now.Before(o.LeaseUntil) { // [H2]
+				return g.taskHandler(o.Intent.Kind).planHold(o, now), nil
+			}
 			return rules.PostponeOrFail(o, g.identity.Timings, now), nil
 		})
 		cancel()
@@ -73,6 +76,12 @@ func (x *execution) takeOver(ctx context.Context, id driver.OperationID) (driver
 		return x.gate.takeOver(ctx, id, x.handler, rules.NeverCalled)
 	}
 	return x.gate.changeOperation(ctx, id, func(o driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.TakeOverForClient(o, x.handler.timings.RecoveryLease, now)
+		h := x.handler
+		o = rules.AfterResume(o, h.timings.CallWindow, now)
+		c, err := rules.TakeOverForClient(o, h.timings.RecoveryLease, now)
+		if err == nil && h.mustHold(&o, now) {
+			return h.planHold(o, now), rules.NotOwner(o) // the store writes the hold despite the error
+		}
+		return c, err
 	})
 }

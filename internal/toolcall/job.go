@@ -233,7 +233,7 @@ func (h *Holder) performIfReady(j *job, r approvals.Review) error {
 }
 
 // admitAndPerform uses the approval's grant to create the operation, and calls the tool. It returns nil without a call
-// if another process has used the grant first.
+// if the operation is held, or another process has used the grant first.
 func (h *Holder) admitAndPerform(j *job, id string) error {
 	spec, err := h.probeBeforeFirstCall(j)
 	if err != nil { // the grant stays unused, and can still be revoked
@@ -245,6 +245,9 @@ func (h *Holder) admitAndPerform(j *job, id string) error {
 	case err == nil:
 		// A second probe would use up the lease if the server lists its tools slowly.
 		return h.perform(j, t, func(*job) (tool, error) { return spec, nil })
+	case rules.IsPausedReason(t.Operation.Reason): // a reply can precede the next poll
+		j.setOutcome(worker.Result{Operation: t.Operation})
+		return nil
 	case t.Operation.ID != "":
 		return nil
 	}

@@ -108,6 +108,9 @@ func isDue(r approvals.Review) bool {
 	return r.Status == rules.RequestApproved || statusOf(r) == driver.Admitted && r.Reason != ""
 }
 
+// isPaused reports whether an operator's pause has held a request's operation.
+func isPaused(r approvals.Review) bool { return isDue(r) && rules.IsPausedReason(r.Reason) }
+
 // hasStarted reports whether a request's tool may have been called.
 func hasStarted(r approvals.Review) bool {
 	return statusOf(r) != 0 && !isDue(r) && failedCallOf(r) == ""

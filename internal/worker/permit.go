@@ -47,8 +47,11 @@ func (o *Owner) releasePermitOnError(ctx context.Context, cause error) error {
 }
 
 // explainSkippedCall returns the error for a call that had no usable permit. If the task was released, a retry can get
-// it again, so ErrNotOwner becomes the retryable ErrUnavailable.
+// it again, so ErrNotOwner becomes the retryable ErrUnavailable, or the error of a held operation.
 func explainSkippedCall(r Result, cause error) error {
+	if r.Outcome.Status == api.NotSent && driver.ReasonOf(cause) == rules.ReasonPaused {
+		return api.StatusError(r.Operation.Operation)
+	}
 	if r.Outcome.Status == api.NotSent && driver.ClassOf(cause) == driver.ErrNotOwner {
 		return driver.Errorf(driver.ErrUnavailable,
 			"the call permit arrived too late, so this attempt made no call; retry the request in a few seconds")
