@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
@@ -171,7 +172,8 @@ func TestRejectedMoveLeavesFileUsable(t *testing.T) {
 			n.Lease = time.Hour
 			f.admit(f.file, n)
 		},
-		"pawl_budgets": func(f *fixture) { f.execInFile("CREATE TABLE pawl_budgets (amount)") },
+		"run pawl resume": func(f *fixture) { must.Succeed(f, admin.Pause(f.Context(), f.file, "paused.kind", "why")) },
+		"pawl_budgets":    func(f *fixture) { f.execInFile("CREATE TABLE pawl_budgets (amount)") },
 		"ClockStepBound": func(f *fixture) {
 			f.execInFile("UPDATE pawl_operations SET created_at = created_at + 3600000000")
 		},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/storekit/storemove"
 	"github.com/pawl-go/pawl/sqlitestore"
 	"github.com/pawl-go/pawl/timings"
@@ -130,6 +131,10 @@ func (m *meta) decodeTimings() (err error) {
 	}{Version: 1, Agreement: []byte(m.timingsJSON)}
 	if err := json.Unmarshal([]byte(m.timingsJSON), &wrapper); err != nil {
 		return err
+	}
+	if wrapper.Version == rules.PausedVersion {
+		return misconfigured("an operator has paused a kind in the SQLite store, which pawl check names; " +
+			"run pawl resume before the move")
 	}
 	if wrapper.Version > newestVersion {
 		return misconfigured("the SQLite store has a rule that this version can't move; upgrade Pawl")
