@@ -152,6 +152,8 @@ func commands() []string {
 		`notices`,
 		`notices --retry`,
 		`retain-keys shell.run 30h --by bob`,
+		`pause other --by bob --reason incident`,
+		`resume other --by bob`,
 		`erase {erasable_id} --by bob`,
 		`import {list} --by bob`,
 	}

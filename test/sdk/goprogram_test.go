@@ -187,7 +187,7 @@ func result(op pawl.Operation, err error) message {
 	case errors.Is(err, pawl.ErrFailed), driver.ReasonOf(err) == "revoked", errors.Is(err, pawl.ErrExpired):
 		return message{Status: "refused", Text: cmp.Or(op.Reason, err.Error())}
 	case errors.Is(err, pawl.ErrPending) && op.Status == pawl.StatusAdmitted && op.Reason != "":
-		return message{Status: "waiting"}
+		return message{Status: "waiting", Text: err.Error()}
 	case errors.Is(err, pawl.ErrPending):
 		return message{Status: "unknown"}
 	case errors.Is(err, pawl.ErrNotFound):

@@ -34,7 +34,7 @@ func scenarios() []scenario {
 	// The slowest scenarios come first.
 	return slices.Concat(
 		slowNetwork(), crashes(), lostMessageScenarios(), lookups(), workers(), outcomes(), callers(), requests(),
-		results(), unconfirmedResults(), grants(), concurrencyScenarios())
+		results(), unconfirmedResults(), grants(), concurrencyScenarios(), pauses())
 }
 
 func requests() []scenario {

@@ -61,15 +61,17 @@ type simulation struct {
 	mu            sync.Mutex
 	byID          map[driver.OperationID]*order
 	autoApprovals int
+	pausedAt      map[string]time.Time // by kind, while an operator has paused it
 }
 
 // playHistory plays the history that seed selects.
 func playHistory(t *testing.T, seed uint64, issuer *issuer) *simulation {
 	w := &simulation{
-		history: &history{},
-		rng:     newRandom(seed),
-		issuer:  issuer,
-		byID:    map[driver.OperationID]*order{},
+		history:  &history{},
+		rng:      newRandom(seed),
+		issuer:   issuer,
+		byID:     map[driver.OperationID]*order{},
+		pausedAt: map[string]time.Time{},
 	}
 	synctest.Test(t, func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, seed)
@@ -117,6 +119,9 @@ func (w *simulation) runWithFaults() {
 	}
 	if w.scenario.operator {
 		w.users.Go(w.runOperator)
+	}
+	if w.scenario.pausesKinds {
+		w.users.Go(w.pauseAndResume)
 	}
 	if w.scenario.restore {
 		w.backUpAndRestore()

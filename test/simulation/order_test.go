@@ -55,10 +55,11 @@ type order struct {
 	sentCalls        int                 // provider calls that may take effect
 	permits          map[*process]permit // the latest one of each process
 	lastPermit       permit
-	ownerDisrupted   bool     // an owner has lost its permit to a takeover, and a disruption explains that
-	unknownPermit    bool     // a proxy's duplicate or a script's retry may have added a permit that nobody knows about
-	gaveUp           bool     // a script or a tool has reported a failure that isn't in the ledger
-	sawSuccess       *process // received the provider's success
+	heldAt           time.Time // when an operator's pause last held it
+	ownerDisrupted   bool      // an owner has lost its permit to a takeover, and a disruption explains that
+	unknownPermit    bool      // a proxy's duplicate or a script's retry may have added a permit that nobody knows about
+	gaveUp           bool      // a script or a tool has reported a failure that isn't in the ledger
+	sawSuccess       *process  // received the provider's success
 	mismatchReported bool
 	rejection        string // a final response which means that the action will never happen
 	approval         approvalHistory

@@ -264,6 +264,8 @@ func (d InstanceRPC) do(ctx context.Context, q Command) (Answer, error) {
 		return d.decide(ctx, q.Verb, t)
 	case readStore:
 		return d.readState(ctx, t)
+	case pauseKind, resumeKind:
+		return d.operate(ctx, q.Verb, t.Kind)
 	}
 	return Answer{}, fmt.Errorf("unknown verb %q", q.Verb)
 }

@@ -54,6 +54,7 @@ func (b Bank) Create(s BankRequest, r *Receipt) error {
 		b.caller.run.violation("the bank was called for %s after its verdict", s.Account)
 		return errLost
 	}
+	b.caller.run.checkNotPaused(o)
 	if b.caller == b.caller.run.client {
 		b.caller.run.count(servedCalls, 1)
 	}

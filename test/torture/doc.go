@@ -43,6 +43,7 @@
 //   - Clock jump (all setups): forward and backward, within ClockStepBound. PostgreSQL runs with libfaketime. For
 //     SQLite, the test's build replaces the line that reads the clock. For MongoDB, a proxy shifts the time that each
 //     router returns.
+//   - Kind paused (all setups): an operator pauses one kind for up to ten seconds, and then resumes it.
 //   - Disk full (SQLite, PostgreSQL): a file fills the store's volume for two seconds.
 //   - Simulated power failure (SQLite): all instances are killed, and ext4 on a loop device is shut down without a
 //     flush, which discards unsynced writes.
@@ -94,6 +95,8 @@
 //     Threats: kills, pauses, clock jumps, delayed calls.
 //   - Recovery (E1, E6): each operation settles, or requires manual reconciliation for a stated reason. Threats: kills,
 //     lost responses, callers that disconnect.
+//   - An operator's pause (H1, H2): no provider call for an order that began during it; each held action runs
+//     afterward. Threats: failovers, power failures, cached settings.
 //   - Purge (P1, P3): no row disappears early, and no grant runs after it was purged. Threats: purges during all
 //     faults.
 //

@@ -39,7 +39,7 @@ func (r *run) injectFaults(s faultPlan, length time.Duration) {
 	small := slices.Concat(r.instanceFaults(), s.small)
 	load := r.loadFaults(s)
 	large := slices.Concat(s.outages, s.slowdowns)
-	small = append(small, r.clockFault(s.clocks))
+	small = append(small, r.clockFault(s.clocks), r.pauseFault())
 	await(r, "pawl serve admits", func() error { return errUnless(r.ctx.Err() != nil || r.count(servedCalls, 0) > 0) })
 	ctx, cancel := context.WithCancel(r.ctx)
 	var running sync.WaitGroup

@@ -41,6 +41,7 @@ type run struct {
 	timings  timings.Timings // of the libraries
 	faultLog timeline
 	quota    quotaUsage
+	pause    atomic.Pointer[kindPause] // nil unless a kind is certainly paused
 
 	instances     []*instance // the libraries first
 	client        *instance
