@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-// The scenarios of an operator's pause. They also run with the released packages.
+// The scenarios of an operator's pause that also run with the released packages.
 const (
 	pausedRetry  = "a paused action runs when its caller retries"
 	pausedWorker = "a worker runs a paused action after the resume"
@@ -35,23 +35,28 @@ func pauses() []scenario {
 			w.want(a.do(command{Do: "once", Wait: 100}), "done")
 			w.wantOutcome("succeeded", 1)
 		}},
+		{name: "a denied permit reports the pause", kind: kindConfig{rule: "none"}, play: func(w *fixture) { // [H2]
+			a := w.open(setup{})
+			w.pauseAfterAdmission()
+			w.wantHeld(a, "once")
+		}},
 		{name: pausedPermit, kind: kindConfig{rule: "none"}, play: func(w *fixture) { // [H1]
 			a := w.open(setup{})
-			w.proxy.injectFirst(1, "tasks", func(x *exchange) *response {
-				defer w.pause()
-				return x.forward()
-			})
-			if w.language.name == golang {
-				w.wantHeld(a, "once")
-			} else { // the packages don't read the operation after a denial
-				w.want(a.do(command{Do: "once"}), "unknown", "waiting")
-			}
+			w.pauseAfterAdmission()
+			w.want(a.do(command{Do: "once"}), "unknown", "waiting") // up to 1.8, a denial leaves the state unknown
 			w.wantHeld(a, "once")
 			w.resume()
 			w.want(a.do(command{Do: "once", Wait: 100}), "done")
 			w.wantOutcome("succeeded", 1)
 		}},
 	}
+}
+
+func (w *fixture) pauseAfterAdmission() {
+	w.proxy.injectFirst(1, "tasks", func(x *exchange) *response {
+		defer w.pause()
+		return x.forward()
+	})
 }
 
 func (w *fixture) pause() {
