@@ -5,8 +5,8 @@ import "context"
 // Pauser is an optional [Store] interface that keeps the kinds that an operator has paused. The store only reports a
 // pause to Pawl's rules, which deny the call permits:
 //
-//   - Admit, Change, TakeOver, and PerformTx set [Operation.Paused] if the operation's kind is paused. A call that starts
-//     after Pause or Resume has returned must see that change, in every instance.
+//   - Admit, Change, TakeOver, and PerformTx set [Operation.Paused] if the operation's kind is paused. A call that
+//     starts after Pause or Resume has returned must see that change, in every instance.
 //   - Admit inserts an operation of a paused kind without a call permit, even if [NewOperation.Permission] is true.
 //   - Change and TakeOver also save [Operation.CallBy].
 //

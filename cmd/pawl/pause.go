@@ -36,7 +36,7 @@ func (c *pauseCommand) Run(ctx context.Context) error {
 		display.Printf("The kind %s is paused. A call that was already permitted can start for up to %v.\n"+
 			"Versions of Pawl before 1.9 stop for every kind until you resume. "+
 			"They can't resume, so keep this program if you roll back.\n",
-			c.Kind, timetext.DurationText(s.Identity().Timings.CallWithin))
+			c.Kind, timetext.DurationText(access.CallWithin(s)))
 		recent, err := access.RecentKinds(ctx, s)
 		switch {
 		case err != nil:

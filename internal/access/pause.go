@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -38,3 +39,6 @@ func RecentKinds(ctx context.Context, s driver.Store) ([]string, error) {
 	slices.Sort(kinds)
 	return slices.Compact(kinds), nil
 }
+
+// CallWithin returns how long after a pause a permitted call can still start.
+func CallWithin(s driver.Store) time.Duration { return s.Identity().Timings.CallWithin }

@@ -167,13 +167,14 @@ func (o *owner) holdIfPaused(ctx context.Context) bool {
 	if !h.mustHold(&o.op, o.storeTime()) {
 		return false
 	}
-	latest, err := o.gate.changeOperation(ctx, o.op.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+	hold := func(op driver.Operation, now time.Time) (driver.Change, error) {
 		// A delayed hold must not end the next owner's lease, or follow the end of the pause.
 		if !ownership.Owns(op) || !h.mustHold(&op, now) {
 			return driver.Change{}, nil
 		}
 		return h.planHold(op, now), nil
-	})
+	}
+	latest, err := o.gate.changeOperation(ctx, o.op.ID, hold)
 	if err != nil { // recovery holds it after the lease
 		return true
 	}

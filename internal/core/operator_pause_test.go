@@ -257,7 +257,8 @@ func TestDeniedTaskIsReleasedUnlessItHasAPermit(t *testing.T) { // [H1, C3]
 				w.Errorf("a request for a permit returns %v", err)
 			}
 		}
-		if row := w.row(unsent.Operation.ID.String()); row.Reason != rules.PausedReason+"; the last attempt: status 429" {
+		row := w.row(unsent.Operation.ID.String())
+		if row.Reason != rules.PausedReason+"; the last attempt: status 429" {
 			w.Errorf("the unsent task has the reason %q", row.Reason)
 		}
 		if row := w.row(permitted.Operation.ID.String()); row.Standing != 1 || !row.LeaseUntil.After(w.now()) {

@@ -57,7 +57,7 @@ type order struct {
 	lastPermit       permit
 	heldAt           time.Time // when an operator's pause last held it
 	ownerDisrupted   bool      // an owner has lost its permit to a takeover, and a disruption explains that
-	unknownPermit    bool      // a proxy's duplicate or a script's retry may have added a permit that nobody knows about
+	unknownPermit    bool      // a proxy's duplicate or a script's retry may have added an unknown permit
 	gaveUp           bool      // a script or a tool has reported a failure that isn't in the ledger
 	sawSuccess       *process  // received the provider's success
 	mismatchReported bool

@@ -14,7 +14,7 @@ var (
 	statementHeader = regexp.MustCompile(`(?m)^-- name: (.*)$`)
 	sqlComment      = regexp.MustCompile(`--.*`)
 	sqlMacro        = regexp.MustCompile(`@([a-z_]+)`)
-	builtInMacro    = regexp.MustCompile(`^(session|batch_session|settings|rows|among)$`)
+	builtInMacro    = regexp.MustCompile(`^(session|batch_session|settings|pause_prefix|pause_version|rows|among)$`)
 	// pgstore derives variants of a statement, and sqlitestore also accepts plain SQL, which starts with a keyword.
 	notPartOfName = regexp.MustCompile(`_(one|many|tx)$|^[A-Z].*`)
 )
