@@ -114,7 +114,7 @@ func run(refund Refund) error {
 	request := pawl.Request{Under: pawl.Key("refund-" + refund.Order), Caller: shop, Intent: refund}
 	op, err := gate.Execute(ctx, request)
 	if errors.Is(err, pawl.ErrPending) {
-		fmt.Println("the refund has started: waiting for its outcome")
+		fmt.Println("the refund isn't finished: waiting for its outcome")
 		op, err = gate.Wait(ctx, request)
 	}
 	if err != nil {
