@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // This test sends each example, default, enum value, and bound in openapi.yaml, in an otherwise valid request. The
@@ -24,6 +26,7 @@ func TestDocumentedBoundsAreAccepted(t *testing.T) {
 			t.Parallel()
 			s := newServer(t)
 			for _, r := range boundRequests(t, call) {
+				must.Value(s.store.Resume(t.Context(), "credit.create")) // an earlier request can have paused it
 				task := s.want(201, noLimitToken, "POST /v1/tasks", bodyFor("key", uuid.NewString(), intent("x")))
 				fill := strings.NewReplacer(
 					"{id}", task.str("operation.id"), "{name}", "invalid",

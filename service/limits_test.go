@@ -40,6 +40,8 @@ func (s *server) requests() map[string]string {
 		"POST /v1/answers":                            `{"approve":true,"seen":"` + id + `",` + asAlice + `}`,
 		"POST /v1/tool-calls/search":                  `{"kinds":["mcp.call"],` + asAlice + `}`,
 		"POST /v1/voids":                              `{"person":"bob",` + asAlice + `}`,
+		"POST /v1/pauses":                             `{"kind":"other","reason":"r",` + asAlice + `}`,
+		"POST /v1/resumes":                            `{"kind":"other",` + asAlice + `}`,
 		"POST /v1/withdrawals":                        `{"id":"d",` + asAlice + `}`,
 		"GET /v1/approvals":                           "",
 		"GET /v1/approvals/d":                         "",

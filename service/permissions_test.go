@@ -24,6 +24,8 @@ func TestRoutesRequireTokenAndPermission(t *testing.T) {
 		"POST /v1/withdrawals":                        400,
 		"POST /v1/tool-calls/search":                  400,
 		"POST /v1/voids":                              403,
+		"POST /v1/pauses":                             403,
+		"POST /v1/resumes":                            403,
 		"POST /v1/exports":                            400,
 		"GET /v1/approvals":                           200,
 		"GET /v1/approvals/d":                         404,

@@ -55,6 +55,8 @@ func TestStoreTextIsOnlyInTheLog(t *testing.T) {
 		"POST /v1/answers":                      `{"seen":"` + id + `.x","approve":true,` + asAlice + `}`,
 		"POST /v1/tool-calls/search":            `{"kinds":["mcp.call"],` + asAlice + `}`,
 		"POST /v1/voids":                        `{"person":"bob",` + asAlice + `}`,
+		"POST /v1/pauses":                       `{"kind":"other","reason":"r",` + asAlice + `}`,
+		"POST /v1/resumes":                      `{"kind":"other",` + asAlice + `}`,
 		"POST /v1/withdrawals":                  `{"id":"d",` + asAlice + `}`,
 	}
 	for i, fault := range storeErrors() {

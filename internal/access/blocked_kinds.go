@@ -26,9 +26,6 @@ type BlockedKinds struct {
 	Pauses     []Pause // by the circuit breaker
 }
 
-// BlockedCount returns the number of findings.
-func (b BlockedKinds) BlockedCount() int { return len(b.Rejections) + len(b.Pauses) }
-
 // A CredentialFailure identifies a kind of action whose provider credentials don't work.
 type CredentialFailure struct {
 	Kind      string

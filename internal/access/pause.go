@@ -1,15 +1,138 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
-	"time"
+	"strings"
 
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // recentOperations is how many of the newest operations RecentKinds reads.
 const recentOperations = 1000
+
+// RequirePause returns ErrRefused unless the credential may pause and resume kinds. That requires Operate without any
+// limit, because a pause applies to all tenants, and stops older versions for every kind.
+func (s *Session) RequirePause() error {
+	if err := s.Require(Operate); err != nil {
+		return err
+	}
+	if !s.credential.Limits.AllowsEverything() {
+		return driver.Errorf(driver.ErrRefused, "this credential is limited to some tenants, kinds, or issuers; "+
+			"to pause or resume, use one that has the %s permission without limits", Operate)
+	}
+	return nil
+}
+
+// authorizePause is like RequirePause, and returns a context that names the operator for the audit log. A credential
+// without a user is recorded under its own name, so that nothing delays a pause.
+func (s *Session) authorizePause(ctx context.Context, named *api.Caller) (context.Context, error) {
+	if err := s.RequirePause(); err != nil {
+		return ctx, err
+	}
+	if named == nil && s.credential.Caller.Principal == "" {
+		if s.direct { // the command has named its user
+			return ctx, nil
+		}
+		return driver.WithActor(ctx, "the credential "+cmp.Or(s.credential.Name, UnnamedCredential)), nil
+	}
+	by, err := s.authorize(Operate, named)
+	return driver.WithActor(ctx, by.Principal), err
+}
+
+// Pause stops a kind of action, as [admin.Pause] does. See [Session.RequirePause]. An unfamiliar kind gets only a
+// warning, because a rare kind must be stopped too.
+func (s *Session) Pause(ctx context.Context, body api.Pause) (api.Paused, error) {
+	ctx, err := s.authorizePause(ctx, body.Caller)
+	if err != nil {
+		return api.Paused{}, err
+	}
+	if err := admin.Pause(ctx, s.gates.store, body.Kind, body.Reason); err != nil {
+		return api.Paused{}, err
+	}
+	paused := api.Paused{Kind: body.Kind, CallWithinMS: s.gates.store.Identity().Timings.CallWithin.Milliseconds()}
+	switch recent, err := s.RecentKinds(ctx); {
+	case err != nil:
+		paused.Warning = "check the kind's spelling, because the recent kinds can't be read"
+	case len(recent) == 0:
+		paused.Warning = "this store has no actions; check that it is the one that your application uses"
+	case !slices.Contains(recent, body.Kind):
+		paused.Warning = fmt.Sprintf("no recent action has the kind %s; if that is a typo, resume it; "+
+			"the recent kinds are: %s", body.Kind, strings.Join(recent, ", "))
+	}
+	return paused, nil
+}
+
+// ResumeKind ends a kind's pause, as [admin.Resume] does. See [Session.RequirePause].
+func (s *Session) ResumeKind(ctx context.Context, body api.ResumeKind) (api.ResumedKind, error) {
+	ctx, err := s.authorizePause(ctx, body.Caller)
+	if err != nil {
+		return api.ResumedKind{}, err
+	}
+	if err := admin.Resume(ctx, s.gates.store, body.Kind); err != nil {
+		return api.ResumedKind{}, err
+	}
+	resumed := api.ResumedKind{Kind: body.Kind}
+	switch others, err := PausedKinds(ctx, s.gates.store); {
+	case err != nil:
+		resumed.Warning = "other kinds may still be paused, because they can't be read"
+	case len(others) > 0:
+		resumed.Warning = "versions before 1.9 stay stopped, because these kinds are still paused: " +
+			strings.Join(others, ", ")
+	}
+	return resumed, nil
+}
+
+// RecentKinds returns the kinds of the newest operations, sorted. See [Session.RequirePause]. It returns none if the
+// store isn't a driver.Scanner.
+func (s *Session) RecentKinds(ctx context.Context) ([]string, error) {
+	scanner, ok := s.gates.store.(driver.Scanner)
+	if err := s.RequirePause(); err != nil || !ok {
+		return nil, err
+	}
+	briefs, err := scanner.Scan(ctx, driver.Scan{Of: driver.AllOperations, Limit: recentOperations})
+	if err != nil {
+		return nil, err
+	}
+	var kinds []string
+	for _, b := range briefs {
+		if b.Intent.Kind != "" { // a revoked ID can lack a kind
+			kinds = append(kinds, b.Intent.Kind)
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds), nil
+}
+
+// An OperatorPause is a kind that an operator has paused.
+type OperatorPause struct {
+	Kind      string
+	Held      int  // an estimate, which includes calls in progress
+	Truncated bool // Held covers only the newest unsettled operations
+}
+
+// findOperatorPauses returns the paused kinds within the credential's limits, even if they hold nothing.
+func (s *Session) findOperatorPauses(
+	ctx context.Context, unsettled unsettledByKind, truncated bool,
+) ([]OperatorPause, error) {
+	kinds, err := PausedKinds(ctx, s.gates.store)
+	if err != nil {
+		return nil, err
+	}
+	var pauses []OperatorPause
+	for _, kind := range kinds {
+		if rules.Includes(s.credential.Limits.Kinds, kind) {
+			held := len(unsettled[kind][driver.Admitted])
+			pauses = append(pauses, OperatorPause{Kind: kind, Held: held, Truncated: truncated})
+		}
+	}
+	return pauses, nil
+}
 
 // PausedKinds returns the kinds that an operator has paused, sorted. Like Check, it needs no Pawl credential. It
 // returns none if the store isn't a driver.Pauser.
@@ -20,25 +143,3 @@ func PausedKinds(ctx context.Context, s driver.Store) ([]string, error) {
 	}
 	return pauser.Paused(ctx)
 }
-
-// RecentKinds returns the kinds of the newest operations, sorted. Like Check, it needs no Pawl credential. It returns
-// none if the store isn't a driver.Scanner.
-func RecentKinds(ctx context.Context, s driver.Store) ([]string, error) {
-	scanner, ok := s.(driver.Scanner)
-	if !ok {
-		return nil, nil
-	}
-	briefs, err := scanner.Scan(ctx, driver.Scan{Of: driver.AllOperations, Limit: recentOperations})
-	if err != nil {
-		return nil, err
-	}
-	var kinds []string
-	for _, b := range briefs {
-		kinds = append(kinds, b.Intent.Kind)
-	}
-	slices.Sort(kinds)
-	return slices.Compact(kinds), nil
-}
-
-// CallWithin returns how long after a pause a permitted call can still start.
-func CallWithin(s driver.Store) time.Duration { return s.Identity().Timings.CallWithin }

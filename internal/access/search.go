@@ -113,7 +113,7 @@ func (s *Session) scanRows(ctx context.Context, q Query, visit func(driver.Brief
 	switch q.View {
 	case Unused:
 		scan.Of = driver.AllGrants
-	case NeedsOperator, InProgress:
+	case NeedsOperator, InProgress, driver.Admitted.String():
 		// Read them in one store call, because each call sorts all unsettled operations.
 		scan.Of, scan.Limit = driver.UnsettledOperations, maxScannedRows
 	case Disputed:

@@ -15,6 +15,11 @@ func (l Limits) Allow(tenant, kind, issuer string) bool {
 	return Includes(l.Tenants, tenant) && Includes(l.Kinds, kind) && Includes(l.Issuers, issuer)
 }
 
+// AllowsEverything reports whether there is no limit.
+func (l Limits) AllowsEverything() bool {
+	return l.Tenants == nil && l.Kinds == nil && l.Issuers == nil
+}
+
 // AllowsNothing reports whether one of the lists is empty without being nil.
 func (l Limits) AllowsNothing() bool {
 	return slices.ContainsFunc([][]string{l.Tenants, l.Kinds, l.Issuers},

@@ -56,6 +56,8 @@ func apiCalls() []string {
 		`bob POST /v1/answers {"seen": "{pending_seen}", "approve": true}`,
 		`bob POST /v1/answers {"seen": "{pending_seen}", "approve": false}`,
 		`bob POST /v1/voids {"person": "dave"}`,
+		`bob POST /v1/pauses {"kind": "other", "reason": "incident"}`,
+		`bob POST /v1/resumes {"kind": "other"}`,
 		`bob GET /v1/approvals`,
 		`bob GET /v1/approvals?status=waiting&order=expiry`,
 		`bob GET /v1/approvals?for=carol`,
@@ -120,6 +122,10 @@ func consolePages() []string {
 		`bob GET /admin-log`,
 		`bob GET /admin-log.csv`,
 		`bob GET /health`,
+		`bob GET /health/pause`,
+		`bob POST /health/pause kind=other&reason=incident`,
+		`bob GET /health/resume?kind=other`,
+		`bob POST /health/resume?kind=other kind=other`,
 	}
 }
 
