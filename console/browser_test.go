@@ -49,6 +49,10 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.tenant = "northwind-traders-europe"
 			s.ask("alexandra.montgomery@example.com", "ticket-42", credit(), "The customer was charged twice.")
 			s.addUser("bob", "", service.Operate)
+		case "/pause":
+			s.run("key", "earlier", refund("1.00"), "succeeded")
+			s.addUser("shop", "acme", service.Execute)
+			s.addUser("audrey", "", service.Audit)
 		case "/unruly":
 			s.withSampleData().withHostileText()
 		default:
@@ -82,7 +86,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "pause", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")

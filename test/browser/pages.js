@@ -113,6 +113,27 @@ test("a month of requests, and decisions that come too late", async t => {
   assert.deepEqual(wrong, []);
 });
 
+test("the pages of a pause", async t => {
+  const { page, go, url } = await open(t, {}, "unruly");
+  const wrong = [];
+  await blockUpdates(page);
+  await page.request.post(url("sign-in"), { form: { token: "root" } });
+  await go("health/pause");
+  wrong.push(...await inspect(page, "pause form"));
+  await page.getByLabel("type another kind").fill("w".repeat(64));
+  await page.getByLabel("Why?").fill('<b class="injected">incident</b> 42');
+  await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Pause the kind" }).press("Enter")]);
+  await says(page, "no recent action has the kind");
+  wrong.push(...await inspect(page, "pause warning"));
+  for (const address of ["", "health", "health/resume?kind=" + "w".repeat(64), "admin-log"]) {
+    await go(address);
+    await says(page, "w".repeat(64));
+    assert.equal(await page.locator(".injected").count(), 0, address);
+    wrong.push(...await inspect(page, `pause ${address.slice(0, 13)}`));
+  }
+  assert.deepEqual(wrong, []);
+});
+
 test("mixed duplicates are collapsed, except for the three most important", async t => {
   const { page, go } = await open(t, { viewport: phone, javaScriptEnabled: false }, "mixed");
   await go("requests/{restart-11}");

@@ -1,0 +1,67 @@
+package console
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/api"
+)
+
+// MayPause reports whether the user may pause and resume kinds.
+func (v *pageContext) MayPause() bool { return v.session != nil && v.session.RequirePause() == nil }
+
+func servePauseForm(v *pageContext) error {
+	recent, err := v.session.RecentKinds(v.ctx)
+	if err != nil {
+		return err
+	}
+	v.Section, v.Deciding = "health", true
+	return v.render("pause", "Pause a kind", recent)
+}
+
+func submitPause(v *pageContext) error {
+	kind, typed := v.Value("kind"), v.Value("other")
+	if kind == "" {
+		kind = typed
+	} else if typed != "" && typed != kind {
+		return v.redisplayForm(servePauseForm, errInvalid("either select a recent kind, or type another one"))
+	}
+	paused, err := v.session.Pause(v.ctx, api.Pause{Kind: kind, Reason: v.Value("reason")})
+	if err != nil {
+		return v.redisplayForm(servePauseForm, err)
+	}
+	if paused.Warning == "" {
+		return v.redirect("health")
+	}
+	v.Section = "health"
+	return v.render("paused", "Paused", paused)
+}
+
+// serveResumeForm shows the form that resumes a kind, or the Health page if that kind isn't paused.
+func serveResumeForm(v *pageContext) error {
+	if err := v.session.RequirePause(); err != nil {
+		return err
+	}
+	unsettled, err := v.session.Unsettled(v.ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(unsettled.OperatorPauses, func(p access.OperatorPause) bool {
+		return p.Kind == v.Value("kind")
+	})
+	if i < 0 {
+		return v.redirect("health")
+	}
+	v.Section, v.Deciding = "health", true
+	return v.render("resume", "Resume a kind", unsettled.OperatorPauses[i])
+}
+
+func submitResume(v *pageContext) error {
+	_, err := v.session.ResumeKind(v.ctx, api.ResumeKind{Kind: v.Value("kind")})
+	if err != nil && !errors.Is(err, driver.ErrNotFound) { // the form was sent twice, or another operator was faster
+		return v.redisplayForm(serveResumeForm, err)
+	}
+	return v.redirect("health")
+}

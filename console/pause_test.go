@@ -1,0 +1,104 @@
+package console_test
+
+import (
+	"net/url"
+	"slices"
+	"testing"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/service"
+)
+
+func (s *site) wantPaused(want ...string) {
+	s.Helper()
+	if got := must.Value(s.store.Paused(s.Context())); !slices.Equal(got, want) {
+		s.Errorf("the paused kinds are %q, want %q", got, want)
+	}
+}
+
+// hold submits a refund while that kind is paused.
+func (s *site) hold(name string) {
+	request := api.Request{Under: api.Under{"key": name}, Intent: new(refund("1.00"))}
+	task, _ := s.as("alice").AdmitTask(s.Context(), api.TaskRequest{Request: request})
+	s.ids[name] = task.Operation.ID
+}
+
+func TestOperatorPausesAndResumes(t *testing.T) { // [H1, L1]
+	s := newSite(t)
+	s.run("key", "earlier", refund("1.00"), "succeeded")
+	root := s.signIn("root")
+	form := root.get("health/pause").wantText(200, "refund.create", "the new pawl binary and the store's credentials")
+	form.submit("kind", "refund.create", "reason", " ").wantText(400, "The reason is missing")
+	form.submit("reason", "incident").wantText(400, "kind is missing")
+	form.submit("kind", "refund.create", "other", "mail.send", "reason", "incident").wantText(400, "Either select")
+	s.wantPaused()
+
+	const banner = "An operator has paused the kind refund.create"
+	form.submit("kind", "refund.create", "reason", "<i>incident</i> 42").
+		wantText(200, banner, "isn't holding any action", "!Nothing needs")
+	root.get("").wantText(200, banner, "!Nothing needs")
+	root.get("admin-log").wantText(200, "Paused refund.create: <i>incident</i> 42 root")
+
+	s.hold("held")
+	root.get("operations/{held}").wantText(200, "An operator paused its kind", "Cancel the action", "!next attempt")
+	resume := root.get("health/resume?kind=refund.create").wantText(200, "about 1 action")
+	list := root.get(resume.findAll(`holding <a href="([^"]*)"`)[0])
+	if ids := list.rowIDs(); !slices.Equal(ids, []string{s.ids["held"]}) {
+		t.Errorf("the form links to the actions %v", ids)
+	}
+	s.wantPaused("refund.create")
+	for range 2 {
+		resume.submit().wantText(200, "!An operator has paused")
+	}
+	root.get("health/resume?kind=refund.create").wantText(200, "!Resume the kind")
+	s.wantPaused()
+
+	form.submit("other", "refund.craete", "reason", "incident").
+		wantText(200, "refund.craete is paused", "the recent kinds are: refund.create")
+	s.wantPaused("refund.craete")
+}
+
+func TestPauseFormsRejectOtherUsersAndSites(t *testing.T) {
+	s := newSite(t)
+	must.Succeed(t, admin.Pause(t.Context(), s.store, "mail.send", "incident"))
+	fields := url.Values{"other": {"refund.create"}, "reason": {"incident"}}
+	for _, address := range []string{"health/pause", "health/resume?kind=mail.send"} {
+		s.signIn("root").send("POST", address, fields).wantText(403, "nothing was recorded")
+		for _, name := range []string{"bob", "audrey", "carol"} { // bob has operate for one tenant
+			s.signIn(name).get(address).wantText(403, "!mail.send")
+		}
+
+		// A form outlives a new limit on its user.
+		form := s.signIn("root").get(address)
+		limited := service.Credential{
+			Name: "root", Caller: pawl.Caller{Principal: "root"}, Rights: []service.Right{service.Operate},
+			Limits: pawl.Limits{Kinds: []string{"mail.send", "refund.create"}},
+		}
+		s.tokens[service.HashToken("root")] = limited
+		form.submit("other", "refund.create", "reason", "incident").wantText(403, "without limits")
+		s.addUser("root", "", service.Operate)
+	}
+	s.wantPaused("mail.send")
+	s.signIn("bob").get("health").wantText(200, "!Pause a kind", "!resume it")
+}
+
+func TestPauseBannerStaysWithinLimits(t *testing.T) { // [S1]
+	s := newSite(t)
+	for _, kind := range []string{"refund.create", "secret.kind"} {
+		must.Succeed(t, admin.Pause(t.Context(), s.store, kind, "a private reason"))
+	}
+	s.hold("held")
+	s.tokens[service.HashToken("kim")] = service.Credential{
+		Caller: pawl.Caller{Principal: "kim"}, Rights: []service.Right{service.Operate},
+		Limits: pawl.Limits{Kinds: []string{"refund.create"}},
+	}
+	for _, address := range []string{"", "health"} {
+		s.signIn("kim").get(address).wantText(200, "paused the kind refund.create", "about 1 action", "!secret.kind")
+		s.signIn("gil").get(address).wantText(200, "paused the kind refund.create", "!about 1", "!private")
+	}
+	s.signIn("kim").get("admin-log").wantText(200, "Paused refund.create", "!secret.kind")
+	s.signIn("carol").get("").wantText(200, "!paused")
+}

@@ -1,0 +1,41 @@
+// An operator stops a wrong action on a phone.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { open, phone, says, screenshot } from "./browser.js";
+
+for (const javaScriptEnabled of [true, false]) test(`pause, cancel, and resume, JavaScript ${javaScriptEnabled}`, async t => {
+  const { page, go, url, origin, api } = await open(t, { viewport: phone, hasTouch: true, javaScriptEnabled }, "pause");
+  const follow = (role, name) => Promise.all([page.waitForEvent("load"), page.getByRole(role, { name }).first().press("Enter")]);
+  const refund = (key, amount) => fetch(`${origin}/v1/tasks`, {
+    method: "POST",
+    headers: { Authorization: "Bearer shop" },
+    body: JSON.stringify({ under: { key }, intent: { kind: "refund.create", details: { amount, currency: "USD", account: "A-1" } } }),
+  });
+  await page.request.post(url("sign-in"), { form: { token: "root" } });
+  await go("health");
+  await follow("link", "Pause a kind of action");
+  await page.getByText("refund.create", { exact: true }).tap();
+  await page.getByLabel("Why?").fill("incident 42");
+  await follow("button", "Pause the kind");
+  await says(page, "An operator has paused the kind refund.create");
+  assert.equal((await refund("wrong", "9999.00")).status, 409);
+  assert.equal((await refund("good", "10.00")).status, 409);
+
+  await go("health");
+  await follow("link", "about 2 actions");
+  await follow("link", "Refund 9999.00");
+  if (javaScriptEnabled) await screenshot(page, "390 pause held action");
+  await follow("link", "Cancel the action");
+  await page.getByRole("textbox").fill("wrong amount");
+  await follow("button", "Record as failed");
+
+  await go("health");
+  await follow("link", "resume it");
+  await says(page, "about 1 action");
+  await follow("button", "Resume the kind");
+  assert.equal(await page.getByText("An operator has paused").count(), 0);
+  assert.equal((await refund("good", "10.00")).ok, true);
+  assert.equal((await refund("wrong", "9999.00")).ok, false);
+  const log = (await api("admin-log")).entries;
+  assert.deepEqual(log.filter(e => e.kind === "refund.create" && e.by === "root").map(e => e.what).sort(), ["pause", "resume"]);
+});
