@@ -25,7 +25,7 @@ type pooledStore interface{ Stats() sql.DBStats }
 type storeCollector struct {
 	store driver.Store
 
-	up, problems, purgeLag *prometheus.Desc
+	up, problems, purgeLag, paused *prometheus.Desc
 
 	// Operations.
 	open, oldestOpen, stalled                      *prometheus.Desc
@@ -55,16 +55,19 @@ type storeFacts struct {
 
 	hasBacklog bool
 	backlog    access.Backlog
+
+	paused []string // the kinds that an operator has paused
 }
 
 func newStoreCollector(store driver.Store) *storeCollector {
-	desc := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, nil, prometheus.Labels{"realm": access.Realm(store)})
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, labels, prometheus.Labels{"realm": access.Realm(store)})
 	}
 	return &storeCollector{
 		store:    store,
 		up:       desc("pawl_store_up", "1 if the store accepts new operations from this instance, otherwise 0."),
 		problems: desc("pawl_store_problems", "Settings of the store that break a guarantee."),
+		paused:   desc("pawl_kind_paused_by_operator", "1 for each kind that an operator has paused.", "kind"),
 		open: desc("pawl_operations_open",
 			"Operations that an instance works on, or that recovery will take over."),
 		stalled:             desc("pawl_operations_stalled", "Open operations that no instance takes over."),
@@ -99,7 +102,7 @@ func newStoreCollector(store driver.Store) *storeCollector {
 // Describe implements prometheus.Collector.
 func (s *storeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
-		s.up, s.problems, s.purgeLag,
+		s.up, s.problems, s.purgeLag, s.paused,
 		s.open, s.oldestOpen, s.stalled, s.oldestPending, s.oldestNotPending,
 		s.needsReconciliation, s.oldestNeedsReconciliation,
 		s.pendingApprovals, s.oldestPendingApproval, s.expiring, s.expired, s.undelivered,
@@ -135,6 +138,9 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 	send(s.up, prometheus.GaugeValue, up)
 	if facts.responded() {
 		send(s.problems, prometheus.GaugeValue, float64(facts.problems))
+	}
+	for _, kind := range facts.paused {
+		metrics <- prometheus.MustNewConstMetric(s.paused, prometheus.GaugeValue, 1, kind)
 	}
 	if facts.hasBacklog {
 		send(s.pendingApprovals, prometheus.GaugeValue, float64(facts.backlog.Waiting))
@@ -178,6 +184,10 @@ func (s *storeCollector) readFacts() storeFacts {
 	f := storeFacts{up: err == nil, problems: len(probed.Problems)}
 	if !f.responded() {
 		return f
+	}
+	// This read comes before the counts, which a large backlog of held actions can make time out.
+	if paused, err := access.PausedKinds(ctx, s.store); err == nil {
+		f.paused = paused
 	}
 	f.Facts, f.overdue, err = access.Check(ctx, s.store)
 	f.hasOperationCounts = err == nil

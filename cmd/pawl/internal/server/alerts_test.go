@@ -54,7 +54,7 @@ type incident struct {
 	lasts    time.Duration
 	statuses []int // of the provider's responses, in rotation; none if it refuses connections
 
-	abandonsTask, purgesFail, storeIsLost, serverIsDown bool
+	isPaused, abandonsTask, purgesFail, storeIsLost, serverIsDown bool
 
 	alert  string // one that must fire; if it is empty, none may
 	health string // a part of the Health page
@@ -75,6 +75,7 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 	everyTenth := func(status int) []int { return []int{status, 200, 200, 200, 200, 200, 200, 200, 200, 200} }
 	for name, in := range map[string]incident{
 		"a pause":              {lasts: short, alert: "PawlKindPaused", health: "Pawl is holding"},
+		"an operator's pause":  {lasts: short, statuses: paid, isPaused: true, alert: "PawlKindPaused", health: "An operator has paused"},
 		"rejected credentials": {lasts: short, statuses: []int{401}, alert: "PawlProviderRejectsCredentials", health: "credentials for"},
 		"a stalled operation":  {lasts: short, statuses: paid, abandonsTask: true, alert: "PawlOperationStalled", health: "The oldest started"},
 		"an escalation":        {lasts: short, statuses: everyTenth(500), alert: "PawlOperationWaitsForPerson", health: "The oldest started"},
@@ -91,6 +92,9 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 				p := &process{startConfig: c}
 				must.Succeed(t, p.applyConfig(t.Context(), c))
 				store := &incidentStore{Store: must.Value(memstore.New(nil)), incident: in}
+				if in.isPaused { // a kind without actions, so that only the store shows the pause
+					must.Succeed(t, store.Pause(t.Context(), "payout", "incident 42"))
+				}
 				must.Succeed(t, p.assemble(t.Context(), store, func() error {
 					in.play(t, p, series)
 					in.checkHealth(t, p)
