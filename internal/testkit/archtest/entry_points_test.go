@@ -52,7 +52,7 @@ func reachesStore(entryPoint string, f *types.Func) bool {
 	}
 	from, receiver := path.Base(f.Pkg().Path()), f.Signature().Recv()
 	if receiver == nil { // the user of a command can open the store anyway
-		harmless := []string{"New", "Check", "Probe", "CountBacklog", "Realm", "TimingsOf"}
+		harmless := []string{"New", "Check", "Probe", "CountBacklog", "PausedKinds", "Realm", "TimingsOf"}
 		return entryPoint != "main" && (from == "admin" || from == "access" && !slices.Contains(harmless, f.Name()))
 	}
 	return from == "driver" && types.IsInterface(receiver.Type()) ||
