@@ -35,7 +35,8 @@ const (
 	adviceStatus  = "Common mistakes: Return `Failed` only for the statuses or codes " +
 		"that the provider documents as final."
 	adviceRetries = "Common mistakes: Turn off your client's retries, " +
-		"unless the provider deduplicates them by idempotency key. For `net/http`, set `request.GetBody = nil`."
+		"unless the provider deduplicates them by idempotency key. For `net/http`, use `idempotency.Transport(nil)`."
+	adviceRedirects = "Common mistakes: Turn off redirects with `CheckRedirect`, because a 307 sends the request again."
 )
 
 // instrumentHandler wraps h, so that each outcome is checked against the provider's action count.
@@ -49,9 +50,13 @@ func (sim *simulation) instrumentHandler(h core.Handler, n *Network) core.Handle
 		})
 		switch added := sim.countActions() - before; {
 		case added > 1:
+			advice := adviceRetries
+			if sim.isRedirected {
+				advice = adviceRedirects
+			}
 			sim.recordViolation(violation{
 				"one call of Perform made the provider perform the action more than once",
-				adviceRetries,
+				advice,
 			})
 		case added > 0 && outcomeType == rules.OutcomeNotSent:
 			sim.recordViolation(violation{

@@ -258,3 +258,18 @@ func TestRunFails(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowedRedirectIsOnlyLogged(t *testing.T) {
+	const advice = "Turn off redirects with `CheckRedirect`, because a 307 sends the request again."
+	if !strings.Contains(readNormalized(t, "../docs/guides/write-a-handler.md"), advice) {
+		t.Errorf("the guide doesn't say %q", advice)
+	}
+	for s, wantWarning := range map[string]bool{"provider ignores keys, no promise, sends once": true, "no Find": false} {
+		test := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestRunFails$/status_307")
+		test.Env = append(os.Environ(), "TRAITS="+s)
+		out, err := test.CombinedOutput()
+		if err != nil || strings.Contains(string(out), advice) != wantWarning {
+			t.Errorf("%s: want a pass, with the warning: %v; got %v:\n%s", s, wantWarning, err, out)
+		}
+	}
+}

@@ -161,6 +161,9 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 	case f.noResponse || f.slow:
 		panic(http.ErrAbortHandler) // closes the connection
 	case f.status != 0:
+		if f.status == http.StatusTemporaryRedirect {
+			w.Header().Set("Location", r.URL.RequestURI())
+		}
 		http.Error(w, http.StatusText(f.status), f.status)
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/idempotency"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -80,10 +81,11 @@ func (c HTTPClient) do(ctx context.Context, method, key string, body []byte) (r 
 		return r, err
 	}
 	request.Header.Set("Idempotency-Key", key)
+	client := http.Client{}
 	if c.SendOnce {
-		request.GetBody = nil
+		client.Transport = idempotency.Transport(http.DefaultTransport)
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return r, err
 	}

@@ -2,6 +2,7 @@ package pawltest
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -36,7 +37,8 @@ type Subject struct {
 //
 // A scenario fails if the provider performed the action twice, or if the handler reported an outcome that
 // [Subject.Count] contradicts. The failure message quotes the relevant advice from the handler guide. An operation that
-// requires manual reconciliation is safe, so Run only logs it.
+// requires manual reconciliation is safe, so Run only logs it. Run also only logs what goes wrong after a redirect, so
+// read the output of go test -v.
 //
 // Run doesn't know the provider's statuses, so it can't check that the handler reads them. It passes a handler that
 // reports a pending action as a success. Test each status yourself, with [NewGate].
@@ -56,7 +58,10 @@ func run(t *testing.T, setup func(*testing.T) Subject, reportFailure func(*testi
 		sim := newSimulation(t, setup(t))
 		scenario(sim)
 		message := sim.failureMessage()
-		if message != "" {
+		switch {
+		case message != "" && sim.isRedirected: // a test that passes with a released version must still pass
+			t.Log("warning, which doesn't fail the test: after a redirect, " + message)
+		case message != "":
 			reportFailure(t, message)
 		}
 		return message == ""
@@ -101,6 +106,7 @@ func callFaultScenarios(requests int, usesTransport bool) (all []scenario) {
 		{"status 502", fault{status: 502}, false},
 		{"status 503", fault{status: 503}, false},
 		{"status 504", fault{status: 504}, false},
+		{"status 307", fault{status: http.StatusTemporaryRedirect}, false},
 		{"provider unavailable", fault{dropped: true, status: 503}, false},
 		{"slow response", fault{slow: true}, false},
 		{"slow request", fault{slow: true, late: true}, false},

@@ -8,7 +8,6 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/examples/handler/internal/payments"
 	"github.com/pawl-go/pawl/examples/handler/internal/queue"
 	"github.com/pawl-go/pawl/pawltest"
 )
@@ -36,7 +35,7 @@ func TestJobFollowsTheRefundsStatus(t *testing.T) {
 	for last := range results {
 		for _, first := range []string{last, "pending"} {
 			p, url := newProvider(t, first, last)
-			gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: payments.Client{URL: url}}))
+			gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: newClient(url)}))
 			request := pawl.Request{
 				Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "shop"},
 				Intent: Refund{Order: "17", Amount: "25.00"},

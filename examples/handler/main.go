@@ -7,12 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net"
+	"net/http"
 	"os"
 	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/examples/handler/internal/payments"
+	"github.com/pawl-go/pawl/idempotency"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -29,15 +30,22 @@ func (Refund) Kind() string { return "refund.create" }
 // Payments is the handler: the code that performs a refund.
 type Payments struct{ client payments.Client }
 
+// newClient returns a client that never resends a refund. The default http.Client does, which can pay twice.
+func newClient(url string) payments.Client {
+	return payments.Client{URL: url, HTTP: &http.Client{
+		Transport:     idempotency.Transport(nil),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+}
+
 // Perform makes one call to the provider.
 func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
 	r, err := p.client.CreateRefund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)
 	if errors.Is(err, payments.ErrDeclined) {
 		return pawl.Failed("declined"), nil
 	}
-	// A dial error proves that nothing was sent, but only because this client never retries.
-	var failure *net.OpError
-	if errors.As(err, &failure) && failure.Op == "dial" {
+	// This error describes only one request, so it needs a client that never retries.
+	if errors.Is(err, idempotency.ErrNotSent) {
 		return pawl.NotSent("no connection"), nil
 	}
 	if err != nil {
@@ -108,7 +116,7 @@ func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error)
 			log.Printf("operation %s: the %s failed: %v", e.Operation, e.Type, e.Err)
 		}
 	}
-	payer := pawl.Handle(Payments{client: payments.Client{URL: url}})
+	payer := pawl.Handle(Payments{client: newClient(url)})
 	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: logErrors}, payer)
 	if err != nil {
 		return pawl.Operation{}, err

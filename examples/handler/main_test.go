@@ -71,7 +71,7 @@ func runSuite(t *testing.T, firstStatus, laterStatus string) {
 		p, url := newProvider(t, firstStatus, laterStatus)
 		return pawltest.Subject{
 			Handler: func(network *pawltest.Network) pawl.Handler {
-				return pawl.Handle(Payments{client: payments.Client{URL: network.URL(url)}})
+				return pawl.Handle(Payments{client: newClient(network.URL(url))})
 			},
 			Intent:  Refund{Order: "17", Amount: "25.00"},
 			Refused: Refund{Order: "17", Amount: "0.00"},

@@ -20,7 +20,10 @@ var (
 type Refund struct{ ID, Order, Amount, Status string }
 
 // Client calls the provider at a URL.
-type Client struct{ URL string }
+type Client struct {
+	URL  string
+	HTTP *http.Client
+}
 
 // CreateRefund sends one request for a refund under an idempotency key.
 func (c Client) CreateRefund(ctx context.Context, key, order, amount string) (Refund, error) {
@@ -42,10 +45,7 @@ func (c Client) send(ctx context.Context, method, key string, body []byte) (r Re
 		return r, err
 	}
 	request.Header.Set("Idempotency-Key", key)
-	request.GetBody = nil // otherwise, net/http can send the request twice
-	// After a redirect, a decline or a dial error wouldn't prove that the provider did nothing.
-	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	response, err := client.Do(request)
+	response, err := c.HTTP.Do(request)
 	if err != nil {
 		return r, err
 	}
