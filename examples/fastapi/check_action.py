@@ -27,9 +27,10 @@ FIXES = {
     "key": "Send call.key, and nothing else, as the idempotency key. Set idempotent only if the provider deduplicates.",
     "key-lifetime": "Lower keeps_keys_for in the server's configuration to what the provider documents.",
     "retries": "Turn off your client's retries, or send call.key as the idempotency key.",
+    "redirects": "Turn off your client's redirects, because a 307 sends the request again.",
     "timeout": "Give call.timeout to your HTTP client.",
     "refused": "Raise Refused only for a response that the provider documents as final. Let other errors propagate.",
-    "not-sent": "Raise NotSent only if no attempt can have reached the provider. Turn off your client's retries.",
+    "not-sent": "Raise NotSent only if no attempt can have reached the provider. Turn off retries and redirects.",
     "success": "Check the response, and report a success only if it shows that the action happened.",
     "status": "Read the record's status in outcome. Return Refused after a failure, and Pending until it is final.",
     "find": "Send call.key to the provider, and search all pages for it.",
@@ -93,6 +94,7 @@ CLOSED = "a closed connection"
 TRUNCATED = "a truncated response"
 TIMEOUT = "no response"
 DOWN = "a refused connection"
+REDIRECT = 307
 
 # The call's timeout, in seconds, with the error TIMEOUT, and how long the proxy then withholds the response.
 SHORT_TIMEOUT = 2
@@ -172,8 +174,9 @@ class Checker:
             self.report("key", "A call with a new call.key and the same details did nothing.")
 
     def check_lost_responses(self) -> None:
-        faults = [Fault(after=error) for error in (CLOSED, TRUNCATED, TIMEOUT, 408, 500, 502, 503, 504)]
+        faults = [Fault(after=error) for error in (CLOSED, TRUNCATED, TIMEOUT, REDIRECT, 408, 500, 502, 503, 504)]
         faults += [Fault(after=CLOSED, then=error) for error in (DOWN, 409, 425, 429)]
+        faults.append(Fault(after=REDIRECT, then=DOWN))
         for fault in faults:
             run = self.perform(fault)
             if not run.added:
@@ -182,7 +185,8 @@ class Checker:
             if fault.then:
                 seen += f", and {fault.then} for its retry"
             if run.added > 1:
-                self.report("retries", f"{seen}. It made the provider act again.")
+                requirement = "redirects" if fault.after == REDIRECT else "retries"
+                self.report(requirement, f"{seen}. It made the provider act again.")
             if run.ignored_timeout:
                 self.report("timeout", f"{seen}. It kept waiting after call.timeout.")
             if run.outcome in (REFUSED, NOT_SENT):
@@ -417,7 +421,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
         """Sends an HTTP error, or else nothing, which closes the connection."""
         if isinstance(error, int):
             body = b'{"error": {"message": "injected by check_action"}}'
-            self.reply(error, body, [("Content-Type", "application/json")])
+            self.reply(error, body, [("Content-Type", "application/json"), ("Location", self.path)])
         elif error == TIMEOUT:
             self.server.run.ignored_timeout = not self.server.closed.wait(MAX_HANG)
 

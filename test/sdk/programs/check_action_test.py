@@ -99,6 +99,9 @@ class Variant:
         timeout = None if "ignores its timeout" in self.traits else call.timeout
         try:
             return json.load(urllib.request.urlopen(request, timeout=timeout))
+        except HTTPError as error:
+            if error.code != 307 or "follows redirects" not in self.traits:
+                raise
         except ConnectionError:
             if "retries" not in self.traits:
                 raise
@@ -185,6 +188,7 @@ VARIANTS = {
         "dial is not sent, 429 is not sent, 409 fails",
         "no key, no find, no promise",
         "provider ignores keys, no promise",
+        "follows redirects",
     ],
     "refused": [
         "error fails",
@@ -198,7 +202,13 @@ VARIANTS = {
         "429 fails, retries",
         "bad JSON fails",
     ],
-    "not-sent": ["429 is not sent, retries", "error is not sent", "dial is not sent, retries"],
+    "not-sent": [
+        "429 is not sent, retries",
+        "error is not sent",
+        "dial is not sent, retries",
+        "dial is not sent, follows redirects",
+    ],
+    "redirects": ["provider ignores keys, no promise, follows redirects"],
     "success": [
         "error succeeds",
         "402 succeeds",

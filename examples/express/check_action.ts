@@ -1,0 +1,164 @@
+// Tests a Pawl action against a sandbox or a mock, through a proxy that injects faults.
+//
+// Copy this file into your tests, and call checkAction. It needs no Pawl server, and isn't part of Pawl's public API.
+// For an example, and for what it can't catch, see docs/guides/test-a-handler.md.
+
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import http from "node:http";
+import https from "node:https";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Call, NotSent, Pending, Refused } from "pawl-client";
+
+export interface Setup {
+  /** The URL of the sandbox or mock. */
+  provider: string;
+  /** Runs before each call, and must point your client at this URL. */
+  connect: (url: string) => unknown;
+  /** Asks the provider directly how many actions it has performed. */
+  count: () => number | Promise<number>;
+}
+
+const dropped = "a dropped connection";
+const delayed = "no response in time";
+const refused = "a refused connection";
+type Injected = number | typeof dropped | typeof delayed | typeof refused;
+
+interface Fault {
+  /** Replaces the response to the request that makes the provider act. */
+  after?: Injected;
+  /** Replaces each later request, such as a retry. Without after, it replaces every request. */
+  later?: Injected;
+}
+
+const faults: Fault[] = [
+  { after: dropped },
+  { after: 500 },
+  { after: 307 },
+  { after: delayed },
+  { after: dropped, later: refused },
+  { after: dropped, later: 409 },
+  { after: dropped, later: 429 },
+  { after: 307, later: refused },
+  { later: refused },
+];
+
+const shortTimeoutMs = 2_000; // the call's timeout with the fault delayed
+const longTimeoutMs = 10_000;
+const maxCallMs = 20_000;
+
+const fixRetries = "Turn off your client's retries and redirects: see docs/reference/provider-sdks.md.";
+const fixNotSent = "Throw NotSent only if no request can have reached the provider.";
+const fixRefused = "Throw Refused only for a response that the provider documents as final.";
+
+/**
+ * Throws an error with the first fault that perform mishandles, and the fix. It makes the provider act about ten times,
+ * so never use a live account.
+ */
+export async function checkAction<D>(perform: (call: Call, details: D) => unknown, details: D, setup: Setup) {
+  const act = (call: Call) => perform(call, structuredClone(details));
+  const first = await run(act, setup, {});
+  if (first.added !== 1 || !first.requests || (first.threw && !(first.error instanceof Pending))) {
+    const problem = "Without faults, the action must succeed through connect's URL, and count must rise by 1.";
+    throw new Error(`${problem} It sent ${first.requests} requests there, and count rose by ${first.added}.`, {
+      cause: first.error,
+    });
+  }
+  for (const fault of faults) {
+    const problem = findProblem(await run(act, setup, fault));
+    if (!problem) continue;
+    const errors = [fault.after, fault.later].filter(Boolean).join(", and then ");
+    throw new Error(`${fault.after ? "The provider acted, but the" : "The"} action got ${errors}. ${problem}`);
+  }
+}
+
+interface Run {
+  added: number; // how many actions the provider performed
+  requests: number;
+  ended: boolean;
+  threw: boolean;
+  error?: unknown;
+}
+
+function findProblem({ added, ended, threw, error }: Run): string | undefined {
+  if (added > 1) return `It made the provider act again.\n${fixRetries}`;
+  if (!ended) return `It was still running after its timeout.\nPass call.signal to your client. ${fixRetries}`;
+  if (added && error instanceof NotSent) {
+    return `It reported NotSent, so Pawl would run it again.\n${fixNotSent} ${fixRetries}`;
+  }
+  if (added && error instanceof Refused) {
+    return `It reported Refused, so it could be approved again.\n${fixRefused}`;
+  }
+  if (!added && !threw) return "It returned a result, but nothing happened.\nLet your client's errors propagate.";
+  return undefined;
+}
+
+/** Calls the action once, through a new proxy. */
+async function run(act: (call: Call) => unknown, setup: Setup, fault: Fault): Promise<Run> {
+  const before = await setup.count();
+  const result: Run = { added: 0, requests: 0, ended: false, threw: false };
+  let { after, later } = fault;
+  const proxy = http.createServer(async (request, response) => {
+    result.requests++;
+    try {
+      const body = await buffer(request);
+      if (!after && later) return inject(later, request, response);
+      const upstream = await forward(setup.provider, request, body);
+      const upstreamBody = await buffer(upstream);
+      if (!after || (await setup.count()) === before) {
+        return response.writeHead(upstream.statusCode ?? 502, upstream.headers).end(upstreamBody);
+      }
+      const injected = after;
+      after = undefined;
+      if (later === refused) proxy.close();
+      return inject(injected, request, response);
+    } catch {
+      return response.destroy(); // the provider is unreachable, or the client has disconnected
+    }
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const deadline = new AbortController();
+  try {
+    const { port } = proxy.address() as AddressInfo;
+    if (!after && later === refused) proxy.close();
+    await setup.connect(`http://127.0.0.1:${port}`);
+    const timeoutMs = after === delayed ? shortTimeoutMs : longTimeoutMs;
+    const signal = AbortSignal.timeout(timeoutMs);
+    const call: Call = { key: randomUUID(), timeoutMs, signal, user: "check_action", tenant: undefined, attempt: 1 };
+    const attempt = async () => {
+      try {
+        await act({ ...call, requestId: `check-${call.key}` });
+      } catch (error) {
+        Object.assign(result, { threw: true, error });
+      }
+      result.ended = true;
+    };
+    await Promise.race([attempt(), sleep(maxCallMs, undefined, { signal: deadline.signal })]);
+  } finally {
+    deadline.abort();
+    proxy.close();
+    proxy.closeAllConnections();
+  }
+  return { ...result, added: (await setup.count()) - before };
+}
+
+function forward(provider: string, request: http.IncomingMessage, body: Buffer): Promise<http.IncomingMessage> {
+  const url = new URL(provider.replace(/\/$/, "") + request.url);
+  const options = { method: request.method, headers: { ...request.headers, host: url.host }, agent: false };
+  return new Promise((resolve, reject) => {
+    (url.protocol === "https:" ? https : http).request(url, options, resolve).on("error", reject).end(body);
+  });
+}
+
+async function inject(error: Injected, request: http.IncomingMessage, response: http.ServerResponse) {
+  if (typeof error === "number") {
+    // Closing the connection makes the client's next request connect again.
+    const headers = { "Content-Type": "application/json", Location: request.url, Connection: "close" };
+    response.writeHead(error, headers).end('{"error": {"message": "injected by checkAction"}}');
+    return;
+  }
+  if (error === delayed) await sleep(2 * shortTimeoutMs, undefined, { ref: false });
+  response.destroy();
+}

@@ -1,0 +1,101 @@
+// Runs examples/express/check_action.ts on the example, on wrong actions, and on a real SDK.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { describe, type TestContext, test } from "node:test";
+import { type Call, NotSent, Refused } from "pawl-client";
+import Stripe from "stripe";
+import { checkAction } from "./check_action.js";
+import { createRefund } from "./refunds.js";
+
+/** Starts a provider that refunds at each POST, unless it deduplicates and has seen the key. */
+async function startProvider(t: TestContext, deduplicates = false) {
+  const refunds: unknown[] = [];
+  const server = createServer((request, response) => {
+    const key = request.headers["idempotency-key"];
+    if (request.method === "POST" && !(deduplicates && refunds.includes(key))) refunds.push(key);
+    response.writeHead(201, { "Content-Type": "application/json" }).end('{"id": "re_1", "status": "succeeded"}');
+  });
+  t.after(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, refunds };
+}
+
+type Action = (call: Call, url: string) => Promise<unknown>;
+
+async function check(t: TestContext, action: Action, deduplicates = false) {
+  const mock = await startProvider(t, deduplicates);
+  let url = "";
+  const connect = (proxy: string) => {
+    url = proxy;
+  };
+  await checkAction((call) => action(call, url), {}, { provider: mock.url, connect, count: () => mock.refunds.length });
+}
+
+async function post(call: Call, url: string, redirect: "manual" | "follow" = "manual") {
+  const headers = { "Idempotency-Key": call.key };
+  const response = await fetch(url, { method: "POST", body: "{}", headers, redirect, signal: call.signal });
+  await response.text();
+  if (!response.ok) throw Object.assign(new Error("an error status"), { status: response.status });
+}
+
+const retrying: Action = (call, url) => post(call, url).catch(() => post(call, url));
+const following: Action = (call, url) => post(call, url, "follow");
+
+type Failure = { status?: number; cause?: { code?: string } };
+const isRefused = (error: Failure) => error.cause?.code === "ECONNREFUSED";
+
+/** Returns an action that throws report for the errors that match. */
+function reporting(report: Error, matches: (error: Failure) => boolean, action: Action = post): Action {
+  return (call, url) => action(call, url).catch((error) => Promise.reject(matches(error) ? report : error));
+}
+
+const noRedirects: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "error" });
+
+function withStripe(options: Stripe.StripeConfig): Action {
+  return (_, url) => {
+    const stripe = new Stripe("sk_test", { protocol: "http", host: "127.0.0.1", port: new URL(url).port, ...options });
+    return stripe.refunds.create({ payment_intent: "pi_1" });
+  };
+}
+
+describe("checkAction", { concurrency: true }, () => {
+  test("passes the example", async (t) => {
+    const mock = await startProvider(t);
+    const details = { order: "17", amount: "40.00", currency: "USD" };
+    await checkAction(createRefund, details, {
+      provider: mock.url,
+      connect: (url) => Object.assign(process.env, { BILLING_URL: url }),
+      count: () => mock.refunds.length,
+    });
+  });
+
+  const documented = { maxNetworkRetries: 0, httpClient: Stripe.createFetchHttpClient(noRedirects) };
+  const correct: [string, Action, boolean?][] = [
+    ["Stripe with the documented settings", withStripe(documented)],
+    ["NotSent without retries", reporting(new NotSent(), (error) => isRefused(error) || error.status === 429)],
+    ["a read before the call", (call, url) => fetch(url).then(() => post(call, url))],
+    ["retries that the provider deduplicates", retrying, true],
+  ];
+  for (const [name, action, deduplicates] of correct) test(`passes ${name}`, (t) => check(t, action, deduplicates));
+
+  const wrong: [string, Action, RegExp, boolean?][] = [
+    ["Stripe's defaults", withStripe({}), /dropped connection\. It made the provider act again\.\nTurn off/],
+    ["Stripe without retries", withStripe({ maxNetworkRetries: 0 }), /dropped connection\. It made the provider act/],
+    ["a followed redirect", following, /got 307\. It made the provider act again/],
+    ["Refused after a 500", reporting(new Refused(), (e) => e.status === 500), /got 500\. It reported Refused/],
+    ["Refused after a timeout", reporting(new Refused(), (e) => e instanceof DOMException), /in time\. It reported/],
+    ["NotSent after any error", reporting(new NotSent(), () => true), /dropped connection\. It reported NotSent/],
+    ["NotSent after a retry", reporting(new NotSent(), isRefused, retrying), /refused connection\. It reported/, true],
+    ["NotSent after a redirect", reporting(new NotSent(), isRefused, following), /307, and then a refused/, true],
+    ["a retry's 429", reporting(new NotSent(), (e) => e.status === 429, retrying), /429\. It reported NotSent/, true],
+    ["a retry's 409", reporting(new Refused(), (e) => e.status === 409, retrying), /409\. It reported Refused/, true],
+    ["a swallowed error", (call, url) => post(call, url).catch(() => {}), /but nothing happened/],
+    ["an action that does nothing", async () => {}, /Without faults/],
+  ];
+  for (const [name, action, message, deduplicates] of wrong) {
+    test(`fails ${name}`, (t) => assert.rejects(check(t, action, deduplicates), message));
+  }
+});
