@@ -19,6 +19,10 @@ type ledgerFault struct {
 	respond http.HandlerFunc // if set, it replaces the response after the record is saved
 	reuse   bool             // the call must arrive on a connection that is already open
 	kill    bool             // the program is killed during the call, and then run again
+
+	// If closesPort is set, the port closes until the program has reported the call. With respond, that happens after the
+	// record is saved. Without it, the first call is refused.
+	closesPort bool
 }
 
 func ledgerFaults() []ledgerFault {
@@ -34,6 +38,8 @@ func ledgerFaults() []ledgerFault {
 		{name: "500 after paying", respond: serverError},
 		{name: "redirect after paying", respond: respondWith(http.StatusTemporaryRedirect)},
 		droppedConnection(),
+		{name: "drop after paying, and then a closed port", respond: resetConnection, reuse: true, closesPort: true},
+		{name: "refused connection", closesPort: true},
 		{name: "one 429", rejectWith: http.StatusTooManyRequests},
 		{name: "402", rejectWith: http.StatusPaymentRequired, status: "failed"},
 		{name: "failed record in a 200", status: "failed"},
@@ -57,6 +63,8 @@ type ledger struct {
 	fault  ledgerFault
 	called chan struct{} // closed at the first call
 
+	closePort func() // does nothing after its first call
+
 	mu             sync.Mutex
 	records        []ledgerRecord
 	calls, lookups int
@@ -75,6 +83,10 @@ func (l *ledger) update(r *http.Request) http.HandlerFunc {
 	switch {
 	case r.URL.Path != "/refunds":
 		l.openedFrom = r.RemoteAddr
+		if l.fault.closesPort && l.fault.respond == nil {
+			l.closePort()
+			return respondAndDisconnect
+		}
 		return respondWith(http.StatusNoContent)
 	case r.Method == http.MethodPost:
 		return l.create(r)
@@ -99,6 +111,9 @@ func (l *ledger) create(r *http.Request) http.HandlerFunc {
 	}
 	l.records = append(l.records, record)
 	if fault.respond != nil {
+		if fault.closesPort {
+			l.closePort()
+		}
 		return fault.respond
 	}
 	record.Status = cmp.Or(fault.firstStatus, record.Status)
@@ -120,6 +135,11 @@ func (l *ledger) search(reference string) http.HandlerFunc {
 		}
 	}
 	return respondWithJSON(found)
+}
+
+func respondAndDisconnect(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Connection", "close")
+	w.WriteHeader(http.StatusNoContent)
 }
 
 func respondWithJSON(value any) http.HandlerFunc {
