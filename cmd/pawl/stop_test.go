@@ -24,7 +24,7 @@ type incident struct {
 }
 
 func newIncident(t *testing.T) *incident {
-	needtest.Programs(t, "grep", "sort", "tr")
+	needtest.Programs(t, "grep", "sed", "sort", "tr")
 	in := &incident{deployment: newGuideDir(t)}
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var call struct{ Order string }
@@ -140,7 +140,7 @@ func TestManual_StopRunbookEndsEachIncident(t *testing.T) {
 			in.request(id, "bob", "carol")
 			in.execute(id, http.StatusAccepted)
 		}
-		for _, id := range []string{"wrong-3", "pending", "wrong-4"} {
+		for _, id := range []string{"wrong-3", "pending", "4-wrong"} {
 			in.request(id, "bob")
 		}
 		in.follow("pawl admin-log")
