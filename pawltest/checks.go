@@ -50,13 +50,9 @@ func (sim *simulation) instrumentHandler(h core.Handler, n *Network) core.Handle
 		})
 		switch added := sim.countActions() - before; {
 		case added > 1:
-			advice := adviceRetries
-			if sim.isRedirected {
-				advice = adviceRedirects
-			}
 			sim.recordViolation(violation{
 				"one call of Perform made the provider perform the action more than once",
-				advice,
+				adviceRetries,
 			})
 		case added > 0 && outcomeType == rules.OutcomeNotSent:
 			sim.recordViolation(violation{

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/httpclient"
 )
 
 // Network sits between a handler and its provider, so that [Run] can drop and delay messages. For an HTTP provider, use
@@ -31,7 +33,14 @@ type Network struct {
 
 	retry    retryResponse
 	statuses []int // the provider's own response statuses, without injected ones
+
+	redirected *httptest.ResponseRecorder // the response that a redirect has replaced
+	wasResent  bool                       // the client has followed it, with a method that isn't safe
 }
+
+// redirectPath is the target of an injected redirect. The proxy answers it itself, because a fake that fails its test
+// after a duplicate must not get one.
+const redirectPath = "/pawltest-redirect"
 
 // A retryResponse is the status to inject when the handler's client retries a request after a lost response.
 type retryResponse struct {
@@ -143,6 +152,10 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
+	if r.URL.Path == redirectPath {
+		n.serveRedirected(w, r)
+		return
+	}
 	name := r.Method + " " + r.URL.String()
 	if status := n.takeRetryStatus(name); status != 0 {
 		http.Error(w, http.StatusText(status), status)
@@ -162,7 +175,8 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 		panic(http.ErrAbortHandler) // closes the connection
 	case f.status != 0:
 		if f.status == http.StatusTemporaryRedirect {
-			w.Header().Set("Location", r.URL.RequestURI())
+			n.withLock(func() { n.redirected = response })
+			w.Header().Set("Location", redirectPath)
 		}
 		http.Error(w, http.StatusText(f.status), f.status)
 		return
@@ -175,6 +189,20 @@ func (n *Network) serve(w http.ResponseWriter, r *http.Request, forward http.Han
 	}
 	w.WriteHeader(response.Code)
 	_, _ = response.Body.WriteTo(w) // the client may have disconnected
+}
+
+// serveRedirected sends the response that the redirect has replaced.
+func (n *Network) serveRedirected(w http.ResponseWriter, r *http.Request) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.redirected == nil {
+		http.NotFound(w, r)
+		return
+	}
+	n.wasResent = n.wasResent || !httpclient.IsSafeMethod(r.Method)
+	maps.Copy(w.Header(), n.redirected.Header())
+	w.WriteHeader(n.redirected.Code)
+	_, _ = w.Write(n.redirected.Body.Bytes()) // the client may have disconnected
 }
 
 // takeRetryStatus consumes one injected response for a retried request, and returns its status. It returns zero if the

@@ -52,7 +52,15 @@ func (sim *simulation) runCallFault(f fault, at int, reuseConn bool) {
 	sim.execute(p, sim.Intent)
 	sim.runRecovery(process{})
 	var late func()
-	if n.withLock(func() { late = n.deliverLate }); late != nil {
+	var wasResent bool
+	n.withLock(func() { late, wasResent = n.deliverLate, n.wasResent })
+	if wasResent && !p.handler.Timings.Provider.Complete() {
+		sim.recordViolation(violation{
+			message: "the client sent its request again, so a provider that doesn't deduplicate would act twice",
+			advice:  adviceRedirects,
+		})
+	}
+	if late != nil {
 		late()
 		sim.logStep("the delayed request reaches the provider")
 	}

@@ -15,7 +15,7 @@ import { type Call, NotSent, Pending, Refused } from "pawl-client";
 export interface Setup {
   /** The URL of the sandbox or mock. */
   provider: string;
-  /** Runs before each call, and must point your client at this URL. */
+  /** Runs before each call, and must point your client at this URL, which is new each time. */
   connect: (url: string) => unknown;
   /** Asks the provider directly how many actions it has performed. */
   count: () => number | Promise<number>;
@@ -61,13 +61,12 @@ export async function checkAction<D>(perform: (call: Call, details: D) => unknow
   const act = (call: Call) => perform(call, structuredClone(details));
   const first = await run(act, setup, {});
   if (first.added !== 1 || !first.requests || (first.threw && !(first.error instanceof Pending))) {
-    const problem = "Without faults, the action must succeed through connect's URL, and count must rise by 1.";
-    throw new Error(`${problem} It sent ${first.requests} requests there, and count rose by ${first.added}.`, {
-      cause: first.error,
-    });
+    throw setupError(first);
   }
   for (const fault of faults) {
-    const problem = findProblem(await run(act, setup, fault));
+    const result = await run(act, setup, fault);
+    if (fault.after && !result.injected) throw setupError(result); // otherwise, any action would pass
+    const problem = findProblem(result);
     if (!problem) continue;
     const errors = [fault.after, fault.later].filter(Boolean).join(", and then ");
     throw new Error(`${fault.after ? "The provider acted, but the" : "The"} action got ${errors}. ${problem}`);
@@ -77,9 +76,15 @@ export async function checkAction<D>(perform: (call: Call, details: D) => unknow
 interface Run {
   added: number; // how many actions the provider performed
   requests: number;
+  injected: boolean; // the proxy saw the provider act, and replaced that response
   ended: boolean;
   threw: boolean;
   error?: unknown;
+}
+
+function setupError({ requests, added, error }: Run): Error {
+  const rule = "Each call must succeed through the URL that connect has just got, and count must rise by 1 at once.";
+  return new Error(`${rule} This call sent ${requests} requests there, and count rose by ${added}.`, { cause: error });
 }
 
 function findProblem({ added, ended, threw, error }: Run): string | undefined {
@@ -98,7 +103,7 @@ function findProblem({ added, ended, threw, error }: Run): string | undefined {
 /** Calls the action once, through a new proxy. */
 async function run(act: (call: Call) => unknown, setup: Setup, fault: Fault): Promise<Run> {
   const before = await setup.count();
-  const result: Run = { added: 0, requests: 0, ended: false, threw: false };
+  const result: Run = { added: 0, requests: 0, injected: false, ended: false, threw: false };
   let { after, later } = fault;
   const proxy = http.createServer(async (request, response) => {
     result.requests++;
@@ -112,6 +117,7 @@ async function run(act: (call: Call) => unknown, setup: Setup, fault: Fault): Pr
       }
       const injected = after;
       after = undefined;
+      result.injected = true;
       if (later === refused) proxy.close();
       return inject(injected, request, response);
     } catch {

@@ -52,6 +52,14 @@ function reporting(report: Error, matches: (error: Failure) => boolean, action: 
   return (call, url) => action(call, url).catch((error) => Promise.reject(matches(error) ? report : error));
 }
 
+function keepingFirstUrl(action: Action): Action {
+  let first = "";
+  return (call, url) => {
+    first ||= url;
+    return action(call, first);
+  };
+}
+
 const noRedirects: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "error" });
 
 function withStripe(options: Stripe.StripeConfig): Action {
@@ -93,7 +101,8 @@ describe("checkAction", { concurrency: true }, () => {
     ["a retry's 429", reporting(new NotSent(), (e) => e.status === 429, retrying), /429\. It reported NotSent/, true],
     ["a retry's 409", reporting(new Refused(), (e) => e.status === 409, retrying), /409\. It reported Refused/, true],
     ["a swallowed error", (call, url) => post(call, url).catch(() => {}), /but nothing happened/],
-    ["an action that does nothing", async () => {}, /Without faults/],
+    ["an action that does nothing", async () => {}, /must succeed through the URL/],
+    ["a client that keeps its first URL", keepingFirstUrl(retrying), /must succeed through the URL/],
   ];
   for (const [name, action, message, deduplicates] of wrong) {
     test(`fails ${name}`, (t) => assert.rejects(check(t, action, deduplicates), message));
