@@ -133,3 +133,17 @@ func callOnce(t *testing.T, b Backend) (answer, log string) {
 	})
 	return answer, logged.String()
 }
+
+// blockingGateway rejects the route for an operation's status.
+type blockingGateway struct{ Backend }
+
+func (blockingGateway) Status(context.Context, api.Request) (api.Operation, error) {
+	return api.Operation{}, &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl, Text: "status 403"}
+}
+
+func TestBlockedStatusRouteIsNamed(t *testing.T) {
+	err := (&Holder{backend: blockingGateway{}}).checkNotGone(t.Context(), action{}, 1)
+	if err == nil || !strings.Contains(err.Error(), "a gateway must allow POST /v1/status") {
+		t.Errorf("the error is %v", err)
+	}
+}
