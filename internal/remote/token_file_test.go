@@ -18,14 +18,14 @@ func TestTokenFileKeepsTheLastToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	write := func(text string) { must.Succeed(t, os.WriteFile(path, []byte(text), 0o600)) }
 	for _, state := range []string{"missing", "empty"} {
-		if _, err := NewWithTokenFile(server, path); !errors.Is(err, driver.ErrMisconfigured) ||
+		if _, err := NewWithTokenFile(server, path, nil); !errors.Is(err, driver.ErrMisconfigured) ||
 			strings.Contains(err.Error(), path) {
 			t.Errorf("a file that is %s at first: got %v", state, err)
 		}
 		write("\n")
 	}
 	write("first")
-	c := must.Value(NewWithTokenFile(server, path))
+	c := must.Value(NewWithTokenFile(server, path, nil))
 	for _, step := range []struct{ text, want string }{
 		{text: "first", want: "first"}, {text: "second\r\n", want: "second"}, {text: "", want: "second"},
 	} {
@@ -47,7 +47,7 @@ func TestRejectedTokenNamesAnUnusableFile(t *testing.T) {
 	defer server.Close()
 	path := filepath.Join(t.TempDir(), "token")
 	must.Succeed(t, os.WriteFile(path, []byte("first"), 0o600))
-	c := must.Value(NewWithTokenFile(server.URL, path))
+	c := must.Value(NewWithTokenFile(server.URL, path, nil))
 	for text, isUnusable := range map[string]bool{"Bearer hush": true, "": true, "hush": false} {
 		must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := c.Review(t.Context(), "refund-17", nil)
