@@ -96,8 +96,17 @@ func TestManual_PipelinesAuthorCantApproveTheJob(t *testing.T) {
 func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
-	d.write("pawl.yaml", "store: sqlite:pawl.db\n"+blockWith(t, approvalRulesPage, "yaml", "self_approval"))
-	d.run("pawl migrate")
+	d.write("lead.token", "the-token-of-alice-as-lead")
+	d.write("on-call.token", "the-token-of-alice-on-call")
+	d.write("pawl.yaml", `store: sqlite:pawl.db
+listen: 127.0.0.1:0
+credentials:
+  lead: {token_file: lead.token, principal: alice, rights: [execute, approve], scopes: [lead]}
+  on-call: {token_file: on-call.token, principal: alice, rights: [execute, approve], scopes: [on-call]}
+`+blockWith(t, approvalRulesPage, "yaml", "self_approval"))
+	d.start()
+	d.setenv("PAWL_CONFIG", "")
+	d.setenv("PAWL_SERVER", d.url)
 	for _, c := range []struct {
 		id, kind, role string
 		runs           bool
@@ -106,8 +115,9 @@ func TestManual_EmergencyKindAllowsSelfApprovalOnlyOnCall(t *testing.T) {
 		{id: "INC-76", kind: "command.emergency", role: "lead"},
 		{id: "INC-77", kind: "command.emergency", role: "on-call", runs: true},
 	} {
-		run := "pawl run --ask --wait 1ms --for alice --kind " + c.kind + " --grant " + c.id + " -- echo restarting"
-		approve := "echo yes | pawl approve " + c.id + " --by alice --role " + c.role
+		d.setenv("PAWL_TOKEN_FILE", c.role+".token")
+		run := "pawl run --ask --wait 1ms --kind " + c.kind + " --grant " + c.id + " -- echo restarting"
+		approve := "echo yes | pawl approve " + c.id
 		d.run("(" + run + "; " + approve + ") || true")
 		if printed := d.run(run + " 2> /dev/null || true"); (printed == "restarting\n") != c.runs {
 			t.Errorf("%+v printed %q", c, printed)

@@ -33,7 +33,7 @@ func (c *providerTestCommand) Run(ctx context.Context) error {
 		Title: "Not tested",
 		Lines: []string{"A mock responded as the file describes. Check the file against the provider's sandbox."},
 	}
-	report, dryRunErr := p.DryRun(ctx)
+	report, dryRunErr := p.DryRun(ctx, display.Warn)
 	if c.Response != "" {
 		body, err := secret.ReadText(c.Response)
 		if err != nil {

@@ -50,7 +50,8 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 			t.Error("the trial called the file's host")
 		})
 		var got []string
-		for _, s := range must.Value(p.DryRun(t.Context()))[len(p.describeRequests()):] {
+		warn := func(warnings ...string) { t.Errorf("%s gets the warning %q", path, warnings) }
+		for _, s := range must.Value(p.DryRun(t.Context(), warn))[len(p.describeRequests()):] {
 			for i, line := range s.Lines {
 				s.Lines[i] = step.ReplaceAllString(line, "$1")
 			}
@@ -64,9 +65,18 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 
 func TestDryRunReportsUnlistedDeclineStatus(t *testing.T) {
 	p := must.Value(Load(writeEdited(t, "refused: [422]", ""), discardWarnings))
-	refusal := must.Value(p.DryRun(t.Context()))[len(p.describeRequests())+1]
+	refusal := must.Value(p.DryRun(t.Context(), discardWarnings))[len(p.describeRequests())+1]
 	if !strings.Contains(refusal.Lines[0], "doesn't list this status, so the outcome is unknown") {
 		t.Errorf("the section is %+v", refusal)
+	}
+}
+
+func TestDryRunWarnsIfASuccessNeedsAnOperator(t *testing.T) {
+	p := must.Value(Load(writeEdited(t, "{result: id,", "{result: id.,", "lookup:", "#lookup:"), discardWarnings))
+	var warnings []string
+	_, err := p.DryRun(t.Context(), func(more ...string) { warnings = append(warnings, more...) })
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `"Success" ends as needs_reconciliation`) {
+		t.Errorf("the warnings are %q, and the error is %v", warnings, err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
@@ -33,4 +34,17 @@ func (c *runCommand) opensSQLite() bool {
 	}
 	store, err := c.address()
 	return err == nil && store.Path != ""
+}
+
+// warnOfUnexpandedKey warns if the key has a shell's substitution. Without a shell, as in systemd's ExecStart, such a
+// key never changes, so a scheduled job runs once, and then only reports that success.
+func (c *runCommand) warnOfUnexpandedKey() {
+	for _, start := range []string{"$(", "${", "`"} {
+		if strings.Contains(c.Key, start) {
+			surviveBrokenPipe() // a warning must not end the run
+			display.Warn("the key contains " + start + ", which no shell has expanded; if the key should change " +
+				"between runs, start pawl from a shell script, or the command runs only once")
+			return
+		}
+	}
 }
