@@ -136,6 +136,16 @@ func TestRequestsAreCountedByResult(t *testing.T) {
 		gate.Store().Close()
 		execute(pawl.Key("order-19"), alice, credit{"1.00"}, pawl.ErrNotConfirmed)
 
+		// A series that starts at its first value has no increase.
+		unused := httptest.NewRecorder()
+		New(gate.Store()).ServeHTTP(unused, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		for _, reason := range []string{"expired", "key_reused", "revoked", "unknown_kind", "wrong_caller"} {
+			series := `pawl_refusals_total{reason="` + reason + `"}`
+			if !strings.Contains(unused.Body.String(), series+" 0") ||
+				!strings.Contains(scrape(t, telemetry, series), series+" 1") {
+				t.Errorf("%s doesn't go from 0 to 1", series)
+			}
+		}
 		wantMetrics(t, scrape(t, telemetry, `pawl_refusals_total{reason="wrong_caller"`), `
 pawl_refusals_total{reason="wrong_caller"} 1
 `)
