@@ -13,7 +13,7 @@ import (
 
 func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 	t.Parallel()
-	needtest.Programs(t, "awk", "grep", "uniq", "tr")
+	needtest.Programs(t, "awk", "grep", "tee", "uniq", "tr")
 	const page = "operating/outages.md"
 	var calls atomic.Int32
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -35,11 +35,21 @@ func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 			order)
 		d.run(`curl -s -H "Authorization: Bearer $(cat bob.token)" -d '` + body + `' ` + d.url + "/v1/operations")
 	}
-	d.run("pawl resolve 3 --for bob failed --reason canceled") // it is held, so this needs no --may-still-run
 	for range 3 {
 		d.awaitLog("pawl: waiting")
 	}
-	causes := d.run(blockWith(t, page, "sh", "left.txt"))
+	d.follow(page, "pawl check")
+	d.run("pawl resolve 3 --for bob failed --reason canceled") // it is held, so this needs no --may-still-run
+	// Each script of the page is followed by its output.
+	scripts, outputs := blocksIn(t, page, "sh"), blocksIn(t, page, "text")
+	runScript := func(i int) string {
+		t.Helper()
+		output := d.run(scripts[i])
+		d.wantShown(output, outputs[i])
+		return output
+	}
+	runScript(0)
+	causes := runScript(1)
 	if strings.Count(causes, "status 500") != 3 || calls.Load() != 3 {
 		t.Fatalf("after %d calls, the causes are\n%s", calls.Load(), causes)
 	}
@@ -47,7 +57,9 @@ func TestManual_OutageLoopsResolveEachOperation(t *testing.T) {
 	ids := strings.Fields(d.run("cat left.txt"))
 	d.write("paid.txt", ids[0]+" re_1\r\n")
 	d.write("absent.txt", strings.Join(ids[1:], "\r\n"))
-	d.run(blockWith(t, page, "sh", "paid.txt"))
+	runScript(2)
+	runScript(3)
+	d.follow(page, "--status admitted,unknown")
 	if history := d.run("pawl history --json " + ids[0]); !strings.Contains(history, `"re_1"`) {
 		t.Errorf("the result isn't exactly re_1:\n%s", history)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -81,20 +80,6 @@ func (in *incident) execute(id string, wantStatus int) {
 	}
 }
 
-// follow runs the page's command that contains text, and compares its output with the page's.
-func (in *incident) follow(text string) (output string) {
-	in.Helper()
-	timestamp := regexp.MustCompile(`\d{4}-\S+ \S+ UTC`)
-	normalize := func(s string) string { return strings.Join(strings.Fields(timestamp.ReplaceAllString(s, "")), " ") }
-	e := entriesOf(blockWith(in.T, stopPage, "console", text))[0]
-	output = in.run(e.typed)
-	shown := strings.ReplaceAll(regexp.QuoteMeta(normalize(e.shown)), "…", ".*")
-	if !regexp.MustCompile("^" + shown + "$").MatchString(normalize(output)) {
-		in.Errorf("%s printed\n%s\nbut the page shows\n%s", e.typed, output, e.shown)
-	}
-	return output
-}
-
 // export runs the page's block that writes a CSV file, and returns the IDs of the rows that have value in column.
 func (in *incident) export(file, column, value string) (ids []string) {
 	in.Helper()
@@ -131,7 +116,7 @@ func TestManual_StopRunbookEndsEachIncident(t *testing.T) {
 		in := newIncident(t)
 		in.request("earlier", "bob", "carol")
 		in.execute("earlier", http.StatusOK)
-		in.follow("pawl pause")
+		in.follow(stopPage, "pawl pause")
 		return in
 	}
 	t.Run("a wrong kind or a leaked token", func(t *testing.T) {
@@ -143,7 +128,7 @@ func TestManual_StopRunbookEndsEachIncident(t *testing.T) {
 		for _, id := range []string{"wrong-3", "pending", "4-wrong"} {
 			in.request(id, "bob")
 		}
-		in.follow("pawl admin-log")
+		in.follow(stopPage, "pawl admin-log")
 		if ids := in.export("requests.csv", "credential", "shop"); len(ids) != 3 {
 			t.Errorf("the token's requests are %q", ids)
 		}
@@ -158,7 +143,7 @@ func TestManual_StopRunbookEndsEachIncident(t *testing.T) {
 		if ids := in.export("ran.csv", "principal", "shop"); len(ids) != 1 {
 			t.Errorf("the actions that ran are %q", ids)
 		}
-		in.follow("pawl resume")
+		in.follow(stopPage, "pawl resume")
 		in.execute("wrong-1", http.StatusFailedDependency)
 		in.execute("good", http.StatusOK)
 		in.wantPaid("earlier", "good")
@@ -168,12 +153,12 @@ func TestManual_StopRunbookEndsEachIncident(t *testing.T) {
 		in.request("ticket-17", "bob")
 		in.request("ticket-42", "bob", "carol")
 		in.execute("ticket-42", http.StatusAccepted)
-		_, command, _ := strings.Cut(in.follow("pawl void"), "stop it with: ")
+		_, command, _ := strings.Cut(in.follow(stopPage, "pawl void"), "stop it with: ")
 		in.run(command)
 		if ids := in.export("decisions.csv", "status", "succeeded"); !slices.Contains(ids, "earlier") {
 			t.Errorf("the actions that ran are %q", ids)
 		}
-		in.follow("pawl resume")
+		in.follow(stopPage, "pawl resume")
 		in.execute("ticket-42", http.StatusFailedDependency)
 		in.wantPaid("earlier")
 	})
