@@ -1,4 +1,4 @@
-// Package idempotency is HTTP middleware that runs a handler at most once for each Idempotency-Key header. Create the
+// Package idempotency is HTTP middleware that deduplicates requests by their Idempotency-Key header. Create the
 // middleware with [New], or with [InTx] if the handler only writes to the database of Pawl's store:
 //
 //	once := idempotency.New(gate, caller, nil)
@@ -73,8 +73,8 @@ type Hooks struct {
 	WriteError func(w http.ResponseWriter, r *http.Request, p Problem)
 }
 
-// New returns middleware that runs a handler at most once for each key, across all processes that share the gate's
-// store.
+// New returns middleware that runs a handler for only the first request with each key, across all processes that share
+// the gate's store. A retry runs the handler again only after [NotSent].
 //
 // The caller function identifies who sent a request. Keys and responses are scoped to that caller. A request without a
 // principal gets 403. Check permissions before the middleware, because a retry is replayed without reaching the
