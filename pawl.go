@@ -1,9 +1,9 @@
-// Package pawl runs an approved action at most once, and records its outcome.
+// Package pawl runs a risky action at most once, and records its outcome. It can also require human approval.
 //
-// For example, a supervisor approves one refund, or a user approves one tool call of an AI agent. The approval becomes
-// a grant: a single-use authorization for one caller to run one action. A [Gate] uses the grant at most once, even
-// after a double click, a restart, or a lost response, and on any number of servers. A retry returns the [Operation],
-// which is the durable record of the action.
+// An action, such as a refund or an AI agent's tool call, runs under an idempotency key that you choose ([Key]), or
+// under a grant: a single-use authorization for one caller to run one action, which an approval creates. A [Gate] uses
+// the key or grant at most once, even after a double click, a restart, or a lost response, and on any number of
+// servers. A retry returns the [Operation], which is the durable record of the action.
 //
 // # Getting started
 //

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-const commandSummary = "The server and command line of Pawl, which runs an approved action only once."
+const commandSummary = "The server and command line of Pawl, which runs a risky action at most once."
 
 // A platform is one build target of the pawl command, with its names in Go, npm, and Python.
 type platform struct {

@@ -1,8 +1,8 @@
-"""A client for Pawl, which runs an approved action at most once.
+"""A client for Pawl, which runs a risky action at most once, and can also require human approval.
 
-Register the function that calls your provider (an external system, such as a payment API), and then request approval.
-The function runs in your process. The Pawl server stores the approval and the outcome, so that a retry with the same ID
-doesn't run the action twice.
+Register the function that calls your provider (an external system, such as a payment API), and then run the action,
+with or without approval. The function runs in your process. The Pawl server stores any approval and the outcome, so
+that a retry with the same ID doesn't run the action twice.
 
     pawl = Pawl()
 

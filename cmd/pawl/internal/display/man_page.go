@@ -10,7 +10,7 @@ import (
 // ManPage returns the man page in roff format, generated from the same text as --help.
 func ManPage(app *kong.Application) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH PAWL 1\n.SH NAME\npawl \\- run an approved action at most once\n"+
+	fmt.Fprintf(&b, ".TH PAWL 1\n.SH NAME\npawl \\- run a risky action at most once\n"+
 		".SH DESCRIPTION\n%s\n.SH COMMANDS\n", escapeRoff(app.Help))
 	for _, command := range app.Leaves(true) {
 		fmt.Fprintf(&b, ".SS %s\n%s\n", escapeRoff(Usage(command)), escapeRoff(command.Help))
