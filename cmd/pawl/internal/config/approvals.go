@@ -23,7 +23,7 @@ type Rule struct {
 	SelfApproval bool          `yaml:"self_approval,omitempty" help:"Allow the requester to be an approver. Pawl records the self-approval. The default is false."`
 	AnswerWithin time.Duration `yaml:"answer_within,omitempty" help:"How long approvers have to respond. The default is 24h."`
 	StartWithin  time.Duration `yaml:"start_within,omitempty" help:"How long an approved action has to start. The default is 15m."`
-	MaxWaiting   uint          `yaml:"max_waiting,omitempty" help:"The maximum number of pending requests per requester under this rule. The default is 100."`
+	MaxWaiting   uint          `yaml:"max_waiting,omitempty" help:"The maximum number of waiting requests per requester under this rule. The default is 100."`
 	PerDay       uint          `yaml:"per_day,omitempty" help:"The kind's auto-approval quota for any 24 hours, at most 10000. Further requests use the next rule that requires approvers. By default, there is no quota."`
 	OnlyAsker    bool          `yaml:"only_asker,omitempty" help:"Allow only the requester to confirm the action. The default is false."`
 	StartAtOnce  bool          `yaml:"start_at_once,omitempty" help:"Let a worker or a provider file start the action as soon as it is approved. By default, its requester has a head start of about 2 seconds."`
