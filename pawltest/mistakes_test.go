@@ -264,7 +264,8 @@ func TestFollowedRedirectIsOnlyLogged(t *testing.T) {
 	if !strings.Contains(readNormalized(t, "../docs/guides/write-a-handler.md"), advice) {
 		t.Errorf("the guide doesn't say %q", advice)
 	}
-	for s, wantWarning := range map[string]bool{"provider ignores keys, no promise, sends once": true, "no Find": false} {
+	wantWarnings := map[string]bool{"provider ignores keys, no promise, sends once": true, "no Find": false}
+	for s, wantWarning := range wantWarnings {
 		test := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestRunFails$/status_307")
 		test.Env = append(os.Environ(), "TRAITS="+s)
 		out, err := test.CombinedOutput()

@@ -138,7 +138,9 @@ func callOnce(t *testing.T, b Backend) (answer, log string) {
 type blockingGateway struct{ Backend }
 
 func (blockingGateway) Status(context.Context, api.Request) (api.Operation, error) {
-	return api.Operation{}, &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl, Text: "status 403"}
+	return api.Operation{}, &driver.Error{
+		Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl, Text: "status 403",
+	}
 }
 
 func TestBlockedStatusRouteIsNamed(t *testing.T) {

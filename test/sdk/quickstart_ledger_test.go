@@ -20,8 +20,8 @@ type ledgerFault struct {
 	reuse   bool             // the call must arrive on a connection that is already open
 	kill    bool             // the program is killed during the call, and then run again
 
-	// If closesPort is set, the port closes until the program has reported the call. With respond, that happens after the
-	// record is saved. Without it, the first call is refused.
+	// If closesPort is set, the port closes until the program has reported the call. With respond, that happens after
+	// the record is saved. Without it, the first call is refused.
 	closesPort bool
 }
 
