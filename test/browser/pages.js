@@ -146,15 +146,18 @@ test("mixed duplicates are collapsed, except for the three most important", asyn
 // The picture needs the fonts Inter and Noto Sans CJK.
 if (process.env.PAWL_SCREENSHOTS) test("the picture in the manual", async t => {
   const { page, go } = await open(t, { deviceScaleFactor: 1.25 }, "mixed");
-  let html = `<body style="margin: 0; padding: 20px; display: flex; gap: 20px; background: #e3dfd6">`;
-  for (const [address, width, height, colorScheme] of [["", 1240, 960, "light"], ["requests/{restart-11}", 390, 1100, "dark"]]) {
-    await page.setViewportSize({ width, height });
+  let html = `<body style="margin: 0; padding: 20px; display: flex; width: max-content; gap: 20px; background: #e3dfd6">`;
+  for (const [address, width, colorScheme] of [["", 1240, "light"], ["requests/{restart-11}", 390, "dark"]]) {
+    await page.setViewportSize({ width, height: 600 });
     await page.emulateMedia({ colorScheme });
     await go(address);
+    // Each page is shown in full, so that no row is cut.
+    await page.setViewportSize({ width, height: await page.evaluate(() => document.documentElement.scrollHeight) });
     html += `<img style="border-radius: 14px" height="960" src="data:image/png;base64,${(await page.screenshot()).toString("base64")}">`;
   }
   await page.goto("about:blank");
-  await page.setViewportSize({ width: 1641, height: 1000 });
   await page.setContent(html);
+  const last = await page.locator("img").last().boundingBox();
+  await page.setViewportSize({ width: Math.round(last.x + last.width) + 20, height: 1000 });
   await screenshot(page, "console", false);
 });
