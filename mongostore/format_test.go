@@ -21,6 +21,7 @@ func TestFormatOfClaims(t *testing.T) {
 }
 
 func TestFormatOfAdminEntryID(t *testing.T) {
+	equal(t, "the prefix", adminEntryPrefix, "admin ")
 	got := adminEntryID(driver.Position{At: time.UnixMicro(255), ID: driver.OperationID{1}})
 	equal(t, "the ID", got, "admin 00000000000000ff 01000000000000000000000000000000")
 }

@@ -17,8 +17,6 @@ import (
 // This file handles tools that are canceled or exceed their timeout. By default, only the timeout cancels a tool. With
 // Options.ForwardCancel, only the client does [T4]. Either way, a tool can still succeed afterward.
 
-const canceledReason = "the client canceled the call after it had started, so the tool may have done part of its work"
-
 // forwardCancellation cancels j's tool if the client has canceled the call that ctx belongs to, no other call waits for
 // the tool, and this process has started it. A call that hasn't started stays queued, because clients also cancel on
 // timeout.

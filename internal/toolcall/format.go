@@ -166,3 +166,6 @@ func failedCallOf(r approvals.Review) string {
 func overdueNote(r approvals.Review) string {
 	return "It is queued behind the overdue call " + r.ID + ". "
 }
+
+// canceledReason is the reason of a call whose cancellation the proxy forwarded to its tool.
+const canceledReason = "the client canceled the call after it had started, so the tool may have done part of its work"

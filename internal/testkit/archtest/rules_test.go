@@ -38,6 +38,7 @@ func rules() []rule {
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", checkGuarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
 		{"named tests", "name the code and the test that now hold this row, and read them to be sure", checkRequirements},
+		{"stored text", "compare the constant with its literal text in format_test.go", checkStoredText},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
 	}
 }
@@ -64,6 +65,9 @@ func TestRepositoryFollowsRules(t *testing.T) {
 func TestRulesFindViolations(t *testing.T) {
 	wide := strings.Repeat("x", maxColumns)
 	for _, c := range []struct{ rule, path, text, want string }{
+		{"stored text", "driver/format.go", `const reason = "held"`, "doesn't pin reason"},
+		{"stored text", "driver/format.go", `const limit = 4`, ""},
+		{"stored text", "driver/a.go", `const reason = "held"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/internal/core"`, "driver/a.go:2: driver must not import internal/core"},
 		{"imports", "driver/a_test.go", `import "github.com/pawl-go/pawl/internal/core"`, ""},
