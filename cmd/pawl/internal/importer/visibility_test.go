@@ -113,6 +113,24 @@ func TestSecondStartLeavesOneEntry(t *testing.T) { // [U4, U5]
 	})
 }
 
+func TestFileThatAddsOnlyAnEntryIsNotCalledUseless(t *testing.T) {
+	store := newStore(t)
+	execute(t, store, "paid", pawl.Succeeded(""))
+	export := []byte(exportWith(store, "paid", "succeeded", time.Hour))
+	for i, step := range []struct{ dryRun, wantWarning bool }{
+		{dryRun: true},
+		{dryRun: false},
+		{dryRun: true, wantWarning: true},
+		{dryRun: false, wantWarning: true},
+	} {
+		options := importer.Options{Kinds: []string{"pay"}, DryRun: step.dryRun}
+		warnings := must.Value(importer.Run(t.Context(), store, export, options)).Warnings
+		if strings.Contains(strings.Join(warnings, "\n"), "changes nothing") != step.wantWarning {
+			t.Errorf("import %d has the warnings %q", i, warnings)
+		}
+	}
+}
+
 func TestRowThatMayBeAnotherActionLeavesNoEntry(t *testing.T) { // [U2]
 	store := newStore(t)
 	execute(t, store, "paid", pawl.Succeeded(""))
