@@ -15,7 +15,7 @@ func ContainsWords(words []string, id driver.OperationID, intent driver.Intent, 
 		// digits would often contain a ticket number by chance.
 		inJSON := strings.ReplaceAll(strings.ReplaceAll(word, `\`, `\\`), `"`, `\"`)
 		if !strings.Contains(text, word) && !strings.Contains(text, inJSON) && word != id.String() &&
-			!ContainsAmount(intent.Details, word) {
+			!containsAmount(intent.Details, word) {
 			return false
 		}
 	}
@@ -24,9 +24,9 @@ func ContainsWords(words []string, id driver.OperationID, intent driver.Intent, 
 
 var displayedAmount = regexp.MustCompile(`^(\d+|\d{1,3}(,\d{3})+)(\.\d+)?$`)
 
-// ContainsAmount reports whether details have a number that the console can display as the search term. For 1,200.50,
+// containsAmount reports whether details have a number that the console can display as the search term. For 1,200.50,
 // those are 1200.50, 1200.5, and, in minor units, 120050. It ignores signs.
-func ContainsAmount(details, term string) bool {
+func containsAmount(details, term string) bool {
 	term = strings.TrimPrefix(term, "-")
 	if !strings.ContainsAny(term, ",.") || !displayedAmount.MatchString(term) {
 		return false

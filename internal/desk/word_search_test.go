@@ -18,7 +18,7 @@ func TestContainsAmount(t *testing.T) {
 		{`"A-1200"`, "1,200", false},
 		{`1250`, "12,50", false},
 	} {
-		if got := ContainsAmount(`{"amount":`+c.value+`}`, c.term); got != c.want {
+		if got := containsAmount(`{"amount":`+c.value+`}`, c.term); got != c.want {
 			t.Errorf("a search for %s in %s returns %v", c.term, c.value, got)
 		}
 	}
