@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 // Older versions store this value. If the test fails, change the code, not the value.
@@ -18,6 +21,11 @@ func TestFormatOfClaims(t *testing.T) {
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)
 	}
+}
+
+func TestFormatOfPausedKinds(t *testing.T) {
+	document := bson.Raw(must.Value(bson.Marshal(settings{Paused: []string{"pay"}})))
+	equal(t, "the field paused", document.Lookup("paused").String(), `["pay"]`)
 }
 
 func TestFormatOfAdminEntryID(t *testing.T) {
