@@ -101,7 +101,7 @@ type Request struct {
 //
 // Errors:
 //   - ErrPending: the request isn't approved yet. Call Ask with the same request later.
-//   - ErrRefused: the request was denied, withdrawn, or revoked; no rule covers it; the requester has too many pending
+//   - ErrRefused: the request was denied, withdrawn, or revoked; no rule covers it; the requester has too many waiting
 //     requests; or the [Rule.PerDay] quota is exhausted and no rule with approvers applies.
 //   - ErrExpired: the request expired while Ask was waiting. The next call resubmits it.
 //   - ErrKeyReused: the ID is in use for another intent or caller.
@@ -125,7 +125,7 @@ func (d *Desk) Get(ctx context.Context, by pawl.Caller, id string) (Review, erro
 	return toReview(core.Unwrap(d).Get(ctx, toUser(by), id))
 }
 
-// List returns one page of the requests that the user by can read, and the cursor of the next page. Pending requests
+// List returns one page of the requests that the user by can read, and the cursor of the next page. Waiting requests
 // come first. The order is otherwise newest first, unless [Filter.Order] is set.
 //
 // Continue until the cursor is empty, because any page can be short or empty. A request that changes between two calls
@@ -135,7 +135,7 @@ func (d *Desk) List(ctx context.Context, by pawl.Caller, f Filter) (reviews []Re
 	return toReviews(page.Reviews), page.Next, err
 }
 
-// Count counts the pending requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
+// Count counts the waiting requests on all pages of [Desk.List]. It ignores the filter's Answerable and Cursor.
 func (d *Desk) Count(ctx context.Context, by pawl.Caller, f Filter) (Counts, error) {
 	counts, err := core.Unwrap(d).Count(ctx, toUser(by), desk.Query{Filter: desk.Filter(f)})
 	return Counts(counts), err
@@ -155,7 +155,7 @@ func (d *Desk) Approve(ctx context.Context, by pawl.Caller, seen, why string) (R
 	return toReview(core.Unwrap(d).Answer(ctx, toUser(by), seen, why, true))
 }
 
-// Deny denies a pending request. One denial is final: no action ever runs with the request's ID. A user who has already
+// Deny denies a waiting request. One denial is final: no action ever runs with the request's ID. A user who has already
 // approved gets no new [Review.Seen], and can pass the OperationID as seen instead.
 //
 // Deny returns the same errors as [Desk.Approve], except that a new duplicate warning never blocks a denial.

@@ -59,7 +59,7 @@ func (d *Desk) SetPeople(p People) error {
 	return nil
 }
 
-// Void invalidates a user's approvals on all pending requests, for example after the user leaves the company. name can
+// Void invalidates a user's approvals on all waiting requests, for example after the user leaves the company. name can
 // be any of the user's names, or their subject at the identity provider. Each affected request records by and why in
 // its history.
 //

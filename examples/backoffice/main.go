@@ -30,7 +30,7 @@ func (Credit) Kind() string { return "credit.create" }
 // Billing is the handler: the code that performs an approved credit.
 type Billing struct{}
 
-// Perform calls your provider, with c.OperationID as the idempotency key. It updates no table of
+// Perform calls your provider, with c.OperationID as its idempotency key. It updates no table of
 // the application, because a credit can succeed although Perform never returns. See ledger.go.
 func (Billing) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	id, status, err := createCredit(ctx, c.OperationID, c.Intent)

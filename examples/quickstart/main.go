@@ -26,7 +26,7 @@ func (Credit) Kind() string { return "credit.create" }
 // Billing is the handler: the code that performs an approved credit.
 type Billing struct{}
 
-// Perform calls your billing API, with c.OperationID as the idempotency key.
+// Perform calls your billing API, with c.OperationID as its idempotency key.
 func (Billing) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	id, status, err := createCredit(ctx, c.OperationID, c.Intent)
 	if err != nil {

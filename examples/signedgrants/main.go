@@ -31,7 +31,7 @@ func (Credit) Kind() string { return "credit.create" }
 // Billing performs credits.
 type Billing struct{}
 
-// Perform calls your billing API, with c.OperationID as the idempotency key.
+// Perform calls your billing API, with c.OperationID as its idempotency key.
 func (Billing) Perform(ctx context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	id, status, err := createCredit(ctx, c.OperationID, c.Intent)
 	if err != nil {

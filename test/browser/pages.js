@@ -6,7 +6,7 @@ import { blockUpdates, desktop, long, open, phone, says, screenshot } from "./br
 
 const pages = {
   "": "4 requests are waiting for you",
-  "requests": "Pending requests come first",
+  "requests": "Waiting requests come first",
   "requests/{ticket-42}": "Written by alice, and not checked",
   "requests/{ticket-17}": "The action happened",
   "requests/{unruly-request}": "W".repeat(1100) + "END",
