@@ -59,7 +59,7 @@ func run(t *testing.T, setup func(*testing.T) Subject, reportFailure func(*testi
 		scenario(sim)
 		message := sim.failureMessage()
 		switch {
-		case message != "" && sim.isRedirected: // a test that passes with a released version must still pass
+		case message != "" && sim.isRedirected: // tests that passed before version 1.9 must still pass
 			t.Log("warning, which doesn't fail the test: after a redirect, " + message)
 		case message != "":
 			reportFailure(t, message)

@@ -42,7 +42,8 @@ func TestOnlyAnUnlimitedOperatorPausesOrResumes(t *testing.T) { // [H1]
 		t.Helper()
 		r, w := httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+token)
-		if api.ServeHTTP(w, r); w.Code != status {
+		api.ServeHTTP(w, r)
+		if w.Code != status {
 			t.Errorf("%s with %q gets %d, want %d: %s", path, token, w.Code, status, w.Body)
 		}
 	}
@@ -62,7 +63,8 @@ func TestOnlyAnUnlimitedOperatorPausesOrResumes(t *testing.T) { // [H1]
 	for _, e := range entries {
 		got = append(got, fmt.Sprintf("%s %s by %s", e.What, e.Kind, e.By))
 	}
-	if slices.Sort(got); !slices.Equal(got, []string{"pause a by nina", "resume a by the credential pager"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"pause a by nina", "resume a by the credential pager"}) {
 		t.Errorf("the audit log has %q", got)
 	}
 }
