@@ -21,3 +21,20 @@ func TestFormatOfRequest(t *testing.T) {
 	must.Succeed(t, err)
 	formattest.WantBytes(t, string(again), string(record))
 }
+
+// The stores record each delivery under its event. With another name, a sender would deliver it again.
+func TestFormatOfNotificationEvents(t *testing.T) {
+	for _, c := range []struct{ got, want string }{
+		{driver.EventWaiting, "waiting"},
+		{driver.EventDuplicateSuspected, "duplicate_suspected"},
+		{driver.EventSettled, "settled"},
+		{driver.EventFailed, "failed"},
+		{driver.EventStalled, "stalled"},
+		{driver.EventRequestWaiting, "request_waiting"},
+		{driver.EventRequestAnswered, "request_answered"},
+		{driver.EventRequestExpired, "request_expired"},
+		{driver.EventRequestExpiring, "request_expiring"},
+	} {
+		formattest.WantBytes(t, c.got, c.want)
+	}
+}

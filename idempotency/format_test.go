@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -35,6 +36,9 @@ func TestFormatOfIntent(t *testing.T) {
 	formattest.WantBytes(t, got.Kind, "http.request")
 	formattest.WantBytes(t, got.Details,
 		`{"fingerprint":"ef6ee1296ab44b6bbd08f947f70762a21b98101f3b14c85a70dcc920d6e93197","request":"POST /orders/?"}`)
+	if !rules.AwaitsClient(driver.Operation{Status: driver.Admitted, Intent: got}) {
+		t.Error("recovery doesn't recognize the middleware's intent")
+	}
 
 	got, err = intentOf(fingerprint, "PUT", "/"+strings.Repeat("x", 2000), nil)
 	must.Succeed(t, err)

@@ -27,3 +27,14 @@ func adminEntryID(p driver.Position) string {
 
 // adminEntryPrefix starts the ID of every audit log entry, and no other ID.
 const adminEntryPrefix = "admin "
+
+// settingsID is the ID of the settings document. It is in the same collection as the rows, so that the
+// settings can't survive the loss of the rows.
+const settingsID = "settings"
+
+// retentionsID is the ID of the document with the kinds' retention periods. They have their own document, because older
+// versions drop unknown fields when they replace the settings.
+const retentionsID = "retentions"
+
+// rateLimitPrefix precedes the receiver in the ID of a chat's rate limit state.
+const rateLimitPrefix = "pace "

@@ -33,3 +33,12 @@ func TestFormatOfAdminEntryID(t *testing.T) {
 	got := adminEntryID(driver.Position{At: time.UnixMicro(255), ID: driver.OperationID{1}})
 	equal(t, "the ID", got, "admin 00000000000000ff 01000000000000000000000000000000")
 }
+
+func TestFormatOfDocumentIDs(t *testing.T) {
+	equal(t, "the settings", settingsID, "settings")
+	equal(t, "the retention periods", retentionsID, "retentions")
+	equal(t, "the prefix of a rate limit", rateLimitPrefix, "pace ")
+	quota := quotaFilter(driver.Place{Count: [32]byte{0xab}})
+	equal(t, "a quota", fmt.Sprint(quota[0].Value),
+		"count ab00000000000000000000000000000000000000000000000000000000000000")
+}

@@ -14,10 +14,6 @@ import (
 
 var _ driver.Retainer = (*Store)(nil)
 
-// The retention periods have their own document, because older versions drop unknown fields when they replace
-// the settings.
-const retentionsID = "retentions"
-
 // retentions is the document that lists the kinds whose operations with idempotency keys are purged earlier than
 // RetainOperations.
 type retentions struct {

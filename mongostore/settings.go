@@ -22,10 +22,6 @@ const (
 	// quotaFormat replaces format when auto-approval quotas are enabled, which locks out older versions. It
 	// equals the schema version that the SQL stores use for quotas.
 	quotaFormat = 3
-
-	// settingsID is the ID of the settings document. It is in the same collection as the rows, so that the
-	// settings can't survive the loss of the rows.
-	settingsID = "settings"
 )
 
 // settings is the document that holds the store's identity and everything that all instances must enforce. Its

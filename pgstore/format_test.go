@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/storekit/namedsql"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -19,5 +20,16 @@ func TestFormatOfDetailsInARequest(t *testing.T) {
 	must.Succeed(t, err)
 	if record, _ := columns[len(columns)-1].(string); !strings.Contains(record, `"Details":`+quoted) {
 		t.Errorf("the record lacks the details %s: %s", quoted, record)
+	}
+}
+
+// Senders of all versions share a chat's rate limit through the row with this key.
+func TestFormatOfRateLimitKey(t *testing.T) {
+	const key = `'pace ' || $1::text`
+	statements := namedsql.Load(sqlFiles)
+	for _, name := range []namedsql.Name{"find_rate_limit", "put_rate_limit"} {
+		if !strings.Contains(statements[name], key) {
+			t.Errorf("the statement %s doesn't use the key %s", name, key)
+		}
 	}
 }
