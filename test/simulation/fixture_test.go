@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ const (
 	ordersPerHistory = 6
 	faultPeriod      = 150 * time.Second // outlasts the call window of an early order
 	recoveryLimit    = 15 * time.Minute  // three times recovery's longest backoff
+	maxHistoryLength = 12 * time.Hour    // far beyond any history that ends
 )
 
 // storeTimings keeps the default leases, and shortens the periods that a history must outlast.
@@ -34,6 +36,7 @@ func storeTimings() timings.Timings {
 // A simulation is one history's store, processes, provider, and orders.
 type simulation struct {
 	*history
+	seed     uint64
 	rng      *random
 	scenario scenario
 	issuer   *issuer
@@ -68,6 +71,7 @@ type simulation struct {
 func playHistory(t *testing.T, seed uint64, issuer *issuer) *simulation {
 	w := &simulation{
 		history:  &history{},
+		seed:     seed,
 		rng:      newRandom(seed),
 		issuer:   issuer,
 		byID:     map[driver.OperationID]*order{},
@@ -190,7 +194,12 @@ func (w *simulation) shutDown() {
 	w.providerDown.await()
 }
 
+// storeTime returns the time on the store's clock. It panics if the history doesn't end, because the processes would
+// otherwise poll until the machine runs out of memory.
 func (w *simulation) storeTime() time.Time {
+	if !w.start.IsZero() && time.Since(w.start) > maxHistoryLength {
+		panic(fmt.Sprintf("the history of seed %d hasn't ended after %v", w.seed, maxHistoryLength))
+	}
 	return time.Now().Add(time.Duration(w.clockOffset.Load()))
 }
 
