@@ -15,6 +15,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // keyRetention is about the shortest keeps_keys_for that the default leases allow.
@@ -92,9 +93,13 @@ func orderRequest(kind, order string) string {
 func (v versions) testPause(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
+	test := pauseFixture.testLockOut
+	if v.release.AtLeast(releasedtest.V19) {
+		test = pauseFixture.testSharedPause
+	}
 	for _, engine := range enginetest.Durable() {
 		running.Go(func() {
-			t.Run(string(engine), func(t *testing.T) { v.newPauseFixture(t, engine.NewURL(t)).testLockOut() })
+			t.Run(string(engine), func(t *testing.T) { test(v.newPauseFixture(t, engine.NewURL(t))) })
 		})
 	}
 	t.Run("key retention", func(t *testing.T) {
@@ -131,6 +136,28 @@ func (f pauseFixture) testLockOut() { // [H3]
 	await(t, "the older server has sent the held refund", func() bool { return len(f.bank.received()) > 2 })
 	f.older.expect(t, http.StatusOK, "alice", "/v1/operations", orderRequest("refund", "after"))
 	if diff := cmp.Diff([]string{"after", "before", "held", "mail"}, f.bank.received()); diff != "" {
+		t.Errorf("after the resume, the provider's calls (-want +got):\n%s", diff)
+	}
+	f.pawl(f.released, "check")
+}
+
+// testSharedPause checks that each version holds actions during the other's pause, and can end that pause.
+func (f pauseFixture) testSharedPause() { // [H1, H2]
+	t, newer := f.T, serve(f.T, f.current, f.dir)
+	f.pawl(f.current, "pause", "refund", "--reason", "incident 42")
+	f.older.expect(t, http.StatusAccepted, "alice", "/v1/operations", orderRequest("refund", "held by the older"))
+	f.older.expect(t, http.StatusOK, "alice", "/v1/operations", orderRequest("mail", "another kind"))
+	f.pawl(f.released, "pause", "mail", "--reason", "incident 42")
+	newer.expect(t, http.StatusAccepted, "alice", "/v1/operations", orderRequest("mail", "held by the newer"))
+	if diff := cmp.Diff([]string{"another kind"}, f.bank.received()); diff != "" {
+		t.Errorf("during the pause, the provider's calls (-want +got):\n%s", diff)
+	}
+
+	f.pawl(f.released, "resume", "refund")
+	f.pawl(f.current, "resume", "mail")
+	want := []string{"another kind", "held by the newer", "held by the older"}
+	await(t, "the held actions are sent", func() bool { return len(f.bank.received()) >= len(want) })
+	if diff := cmp.Diff(want, f.bank.received()); diff != "" {
 		t.Errorf("after the resume, the provider's calls (-want +got):\n%s", diff)
 	}
 	f.pawl(f.released, "check")
