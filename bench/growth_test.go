@@ -84,7 +84,7 @@ func snapshot(b *testing.B, server *pgtest.Server) []string {
 	return compare(b, 100, without, with)
 }
 
-// purge runs 64 callers without a pause, in a store that deletes nothing, and in one that deletes operations after
+// purge runs 64 callers continuously, in a store that deletes nothing, and in one that deletes operations after
 // three seconds. The two runs follow each other, so their ratios also reflect changes in the machine's speed.
 func purge(b *testing.B, server *pgtest.Server) []string {
 	short := timings.Timings{

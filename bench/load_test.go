@@ -87,7 +87,7 @@ func (l *load) request() bool {
 	return err == nil
 }
 
-// saturate returns how many operations a second finish if callers work without a pause.
+// saturate returns how many operations a second finish if callers work continuously.
 func (l *load) saturate(length time.Duration) float64 {
 	var ended atomic.Bool
 	for range saturatingCallers {

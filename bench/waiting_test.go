@@ -224,7 +224,7 @@ func (way waitMethod) measure(tb testing.TB, server *pgtest.Server, requesters, 
 	instances := []askFunc{way.open(tb, openStore(tb, dsn)), way.open(tb, openStore(tb, dsn))}
 
 	perSecond := func(period time.Duration) float64 {
-		time.Sleep(2 * time.Second) // the first pauses are shorter
+		time.Sleep(2 * time.Second) // the first delays are shorter
 		before := w.trips.Load()
 		time.Sleep(period)
 		return float64(w.trips.Load()-before) / period.Seconds()

@@ -157,16 +157,16 @@ func TestProxyErrorDoesNotLoseTheAdmission(t *testing.T) {
 // Recovery doesn't have the function, so the original request reacquires the task [G3].
 func TestFunctionRunsAfterItsLeaseEnded(t *testing.T) {
 	w := newFixture(t)
-	var paused atomic.Bool
-	pausing := transport(func(r *http.Request) (*http.Response, error) {
+	var delayed atomic.Bool
+	delaying := transport(func(r *http.Request) (*http.Response, error) {
 		response, err := http.DefaultTransport.RoundTrip(r)
-		if err == nil && strings.HasSuffix(r.URL.Path, "/confirm") && !paused.Swap(true) {
+		if err == nil && strings.HasSuffix(r.URL.Path, "/confirm") && !delayed.Swap(true) {
 			w.advance(time.Minute)
 			return nil, errors.Join(response.Body.Close(), errors.New("connection reset"))
 		}
 		return response, err
 	})
-	c := open(t, w.serve(t, nil), token, &client.Options{HTTP: &http.Client{Transport: pausing}})
+	c := open(t, w.serve(t, nil), token, &client.Options{HTTP: &http.Client{Transport: delaying}})
 	r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
 	_, _ = client.ExecuteFunc(t.Context(), c, r, w.Perform)
 	if op, err := c.Wait(t.Context(), r); err != nil || w.callCount(op.ID) != 1 {

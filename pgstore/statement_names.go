@@ -22,14 +22,14 @@ import (
 // that the next session has it too. If that is wrong, the transaction fails (a "miss"), and Pawl sends it again
 // with the SQL text.
 
-// statementNames caches the names of a store's prepared statements, and pauses their use if misses are
+// statementNames caches the names of a store's prepared statements, and suspends their use if misses are
 // frequent.
 type statementNames struct {
 	hashes sync.Map // maps [2]string{scope, text} to the name
 
-	mu          sync.Mutex
-	misses      int // recent transactions with a miss, minus those without; at least 0
-	pausedUntil time.Time
+	mu             sync.Mutex
+	misses         int // recent transactions with a miss, minus those without; at least 0
+	suspendedUntil time.Time
 }
 
 const (
@@ -37,10 +37,10 @@ const (
 	// a statement such as COMMIT.
 	maxUnnamedLength = 56
 
-	// After maxMisses, names aren't used for namesPauseDuration. If a pooler resets its sessions, each name
+	// After maxMisses, names aren't used for namesSuspension. If a pooler resets its sessions, each name
 	// only costs a round trip and an error in the server's log.
-	maxMisses          = 256
-	namesPauseDuration = 10 * time.Minute
+	maxMisses       = 256
+	namesSuspension = 10 * time.Minute
 )
 
 // nameOf returns the name of a prepared statement. The text includes the schema, the store's ID, and the
@@ -60,17 +60,17 @@ func (n *statementNames) nameOf(scope, sql string) string {
 func (n *statementNames) isEnabled() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !time.Now().Before(n.pausedUntil)
+	return !time.Now().Before(n.suspendedUntil)
 }
 
-// addMisses adds change, which can be negative, to the miss count. It pauses the use of names at maxMisses.
+// addMisses adds change, which can be negative, to the miss count. It suspends the use of names at maxMisses.
 func (n *statementNames) addMisses(change int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.misses = max(0, n.misses+change)
 	if n.misses >= maxMisses {
 		n.misses = 0
-		n.pausedUntil = time.Now().Add(namesPauseDuration)
+		n.suspendedUntil = time.Now().Add(namesSuspension)
 	}
 }
 
@@ -127,7 +127,7 @@ func (t *namedTx) sendBinary(ctx context.Context, pg *pgconn.PgConn, stmts []sta
 	} else {
 		err = t.sendPipeline(ctx, pg, stmts, false)
 	}
-	// This miss can't be retried here. Pause the use of names, so that the caller's retry sends SQL text and
+	// This miss can't be retried here. Suspend the use of names, so that the caller's retry sends SQL text and
 	// succeeds.
 	if isStatementMiss(err) {
 		t.names.addMisses(maxMisses)

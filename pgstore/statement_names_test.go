@@ -277,12 +277,12 @@ func TestStatementNamesPauseAfterManyMisses(t *testing.T) {
 		n.addMisses(-1)
 	}
 	if !n.isEnabled() {
-		t.Error("there is a pause, although only half of the transactions have missed a statement")
+		t.Error("names are suspended, although only half of the transactions have missed a statement")
 	}
 	for range maxMisses {
 		n.addMisses(1)
 	}
 	if n.isEnabled() {
-		t.Error("there is no pause")
+		t.Error("names aren't suspended")
 	}
 }

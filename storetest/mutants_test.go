@@ -21,16 +21,16 @@ type mutant struct {
 	caughtBy string // name, or prefix of the name, of the check that must fail
 }
 
-// pause briefly releases the lock where a correct store holds it, which creates a race.
+// yield briefly releases the lock where a correct store holds it, which creates a race.
 const (
-	pause       = "s.pause(); "
-	pauseSource = `package memstore; import "time"; ` +
-		`func (s *Store) pause() { s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock() }`
+	yield       = "s.yield(); "
+	yieldSource = `package memstore; import "time"; ` +
+		`func (s *Store) yield() { s.mu.Unlock(); time.Sleep(10*time.Microsecond); s.mu.Lock() }`
 )
 
 var mutants = []mutant{
 	{"a map for each handle", "return s }, //", "s, _ = memstore.New(&memstore.Options{Now: clock.Now}); return s }, //", "admission writes"},
-	{"reads, then writes", "o := n.At(", pause + "o := n.At(", "C-A1"},
+	{"reads, then writes", "o := n.At(", yield + "o := n.At(", "C-A1"},
 	{"ignores the fence that it is given", "o := n.At(", "n.Fence = 0; o := n.At(", "admission writes the fence"},
 	{"permits the fence 1", "s.ensureRow(n.ID).operation = cloneOperation(o)", "o.Permitted = min(1, o.Permitted); s.ensureRow(n.ID).operation = cloneOperation(o)", "admission writes the fence"},
 	{"a repeated admission replaces the row", "if known.Operation != nil { // already used", "if false { // already used", "C-A5"},
@@ -55,7 +55,7 @@ var mutants = []mutant{
 	{"a grant counts as a key", "driver.TermsNone && op.Use.IsKey()", "driver.TermsNone", "keys admit"},
 
 	{"revokes a used grant", "|| s.copyOperation(r.ID) != nil", "", "C-C2"},
-	{"reads, then revokes", "s.ensureRow(r.ID).operation =", pause + "s.ensureRow(r.ID).operation =", "C-C1"},
+	{"reads, then revokes", "s.ensureRow(r.ID).operation =", yield + "s.ensureRow(r.ID).operation =", "C-C1"},
 	{"each approval is a new grant", "old != nil {", "false {", "C-A25"},
 	{"issues a grant for a used one", "|| known.Operation != nil", "", "a grant isn't issued"},
 	{"renews for another grant", "old.Use != g.Use ||", "", "an equal approval"},
@@ -67,11 +67,11 @@ var mutants = []mutant{
 	{"a new epoch keeps the leases", "o.LeaseUntil = now\n\t\t\t}", "}", "C-F9"},
 
 	{"a change is lost beside an error", "if c.Write {\n\t\tr :=", "if c.Write && err == nil {\n\t\tr :=", "a change writes"},
-	{"a change reads without a lock", "_, err = s.applyDecision(", pause + "_, err = s.applyDecision(", "C-E4"},
+	{"a change reads without a lock", "_, err = s.applyDecision(", yield + "_, err = s.applyDecision(", "C-E4"},
 	{"the time is from before the lock", "(time.Time, error) {\n", "(now time.Time, err error) {\n\tearly := s.clock()\n\tdefer func() { now = early }()\n", "C-D16"},
 	{"takes over under a lease", "!now.Before(o.RecoverAt) &&", " true &&", "C-D2"},
 	{"takes over what is settled", " && r.operation.Status.Open() {", " {", "C-D2"},
-	{"finds, then takes over", "var changed []driver.Operation", "var changed []driver.Operation; " + pause, "C-D4"},
+	{"finds, then takes over", "var changed []driver.Operation", "var changed []driver.Operation; " + yield, "C-D4"},
 	{"takes over the newest first", "return a.RecoverAt.Compare(b.RecoverAt)", "return b.RecoverAt.Compare(a.RecoverAt)", "the longest due"},
 	{"an empty list of tenants is all tenants", "field == nil ||", "len(field) == 0 ||", "a takeover is limited"},
 
@@ -94,7 +94,7 @@ var mutants = []mutant{
 	{"an open operation's age counts from its next recovery", "facts.OldestOpen, now.Sub(o.CreatedAt)", "facts.OldestOpen, now.Sub(o.RecoverAt)", "the age of the oldest open"},
 	{"erases twice", "case o.Erased != nil:", "case false:", "an erased operation"},
 	{"leaves reasons in the log", `r.entries[i].Reason = ""`, "_ = i", "an erased operation"},
-	{"reads a grant and its operation at two times", "return s.snapshot(id, now), nil", "k := s.snapshot(id, now); " + pause + "k.Grant = s.snapshot(id, now).Grant; return k, nil", "a snapshot"},
+	{"reads a grant and its operation at two times", "return s.snapshot(id, now), nil", "k := s.snapshot(id, now); " + yield + "k.Grant = s.snapshot(id, now).Grant; return k, nil", "a snapshot"},
 	{"a page begins with the last row of the one before", "newestFirst(after, positionOf(*o)) < 0", "newestFirst(after, positionOf(*o)) <= 0", "operations are listed"},
 
 	{"notices: a search forgets what happened before it", "s.noticesSince.IsZero() && slices", "slices", "no settled operation"},
@@ -106,13 +106,13 @@ var mutants = []mutant{
 	{"stalls: announced as soon as they are due", "now.Sub(o.RecoverAt) >= overdue", "now.Sub(o.RecoverAt) >= 0", "only overdue"},
 	{"stalls: announced after each restart", "r.notices[driver.EventStalled] == nil &&", "", "a stalled operation has one"},
 	{"stalls: a late drop counts", "&& r.notices[n.Event].Attempts == n.Attempts", "", "a dropped notice"},
-	{"pace: reads, then writes", "s.rateLimits[receiver] = next", pause + "s.rateLimits[receiver] = next", "many senders change"}, // [Q14]
+	{"pace: reads, then writes", "s.rateLimits[receiver] = next", yield + "s.rateLimits[receiver] = next", "many senders change"}, // [Q14]
 	{"pace: all receivers have one", "next := decide(s.rateLimits[receiver], now)", "receiver = \"\"; next := decide(s.rateLimits[receiver], now)", "each receiver has"},
 	{"pace: the process's clock", "decide(s.rateLimits[receiver], now)", "decide(s.rateLimits[receiver], time.Now().Add(time.Since(now)))", "each receiver has"},
 	{"backlog: a started request expires", "r.request != nil && r.operation == nil", "r.request != nil", "the backlog has"},
 	{"progress: an operation is overlooked", "k := driver.Known{Operation: r.operation, Request: r.request,", "k := driver.Known{Request: r.request,", "the progress of"},
 	{"progress: a request never expires", "Grant: r.grant, Now: now, Epoch: s.epoch}\n\t\t\tfound[id]", "Grant: r.grant, Now: now.AddDate(-1, 0, 0), Epoch: s.epoch}\n\t\t\tfound[id]", "the progress of requests"},
-	{"notices: two senders take the same", "for i := range taken {", pause + "for i := range taken {", "many senders"},
+	{"notices: two senders take the same", "for i := range taken {", yield + "for i := range taken {", "many senders"},
 
 	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsNone &&", "a guarded kind"},
 	{"approvals: a signed grant passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsSigned &&", "a guarded kind"},
@@ -125,7 +125,7 @@ var mutants = []mutant{
 	{"approvals: keeps a deleted grant", "r.request, r.grant = cloneRequest(k.Request), nil", "r.request = cloneRequest(k.Request)", "a step is written"},
 	{"approvals: forgets a tool call's order", "c := *q\n", "c := *q\nc.Ordered = \"\"\n", "the largest tool call"},
 	{"approvals: a no leaves the grant usable", "if step.Revocation != nil", "if false", "a request's revocation"},
-	{"approvals: reads, then answers", "k = k.After(step)", pause + "k = k.After(step)", "each of many answers"},
+	{"approvals: reads, then answers", "k = k.After(step)", yield + "k = k.After(step)", "each of many answers"},
 	{"approvals: any number can wait", "|| s.exceedsPendingLimit(step, now)", "", "only so many"},
 	{"approvals: a used request is started again", "_, r := range candidates {\n\t\tif r.request", "_, r := range s.withRequest { _, r = candidates, &row{request: r.request, grant: r.grant}\nif r.request", "requests are listed by their stage"},
 	{"approvals: lists all tenants", "isSelected(f.Tenants, q.For.Tenant) &&", "", "requests are listed in pages"},
@@ -137,7 +137,7 @@ var mutants = []mutant{
 	{"approvals: the first rule counts", "LastSubmissionRule(a) == LastSubmissionRule(b)", "a.Log[0].Rule == b.Log[0].Rule", "only the requests of one rule"},
 	{"approvals: an answer's rule counts", "LastSubmissionRule(a) == LastSubmissionRule(b)", "a.Log[len(a.Log)-1].Rule == b.Log[len(b.Log)-1].Rule", "only the requests of one rule"},
 
-	{"counts: counts, then writes", "s.quotas[p.Count] = append(", pause + "s.quotas[p.Count] = append(", "many callers take"},
+	{"counts: counts, then writes", "s.quotas[p.Count] = append(", yield + "s.quotas[p.Count] = append(", "many callers take"},
 	{"counts: one place too many", "len(slots) >= p.Most", "len(slots) > p.Most", "many callers take"},
 	{"counts: all counts are one", "slots := slices.DeleteFunc(", "p.Count[31] = 0; slots := slices.DeleteFunc(", "many callers take"},
 	{"counts: a place never expires", "now.Sub(old.takenAt) >= p.Period", "false", "a place is free again"},
@@ -156,7 +156,7 @@ var mutants = []mutant{
 	{"admin log: the process's clock", "e.At = now", "e.At = time.Now()", "each change of an operator"},
 	{"admin log: an entry for an idle release", "if slices.Contains(s.guarded, kind) {\n\t\ts.appendAuditEntry", "{\n\t\ts.appendAuditEntry", "a call that changes nothing"},
 	{"admin log: keeps the tenant", "auditlog.ErasureEntry(ctx, s.identity, *o)", "driver.AdminEntry{Type: auditlog.ErasureEntry(ctx, s.identity, *o).Type, TenantHash: o.Caller.Tenant}", "an entry keeps nothing"},
-	{"admin log: records, then erases", "o.Use, o.Intent.Details, o.Caller, o.Reason,", pause + "o.Use, o.Intent.Details, o.Caller, o.Reason,", "many erasures"},
+	{"admin log: records, then erases", "o.Use, o.Intent.Details, o.Caller, o.Reason,", yield + "o.Use, o.Intent.Details, o.Caller, o.Reason,", "many erasures"},
 	{"admin log: lists all tenants", "&& isSelected(f.TenantHashes, e.TenantHash)", "", "the admin log is listed"},
 	{"admin log: ends with its operation", "retention := auditlog.AdminLogRetention(&s.identity.Timings)", "retention := min(s.identity.Timings.RetainOperations, auditlog.AdminLogRetention(&s.identity.Timings))", "the admin log outlasts"},
 
@@ -238,7 +238,7 @@ func overlay(t *testing.T, dir string) string {
 		replace[filepath.Join(here, name)] = file
 	}
 	for i, w := range mutants {
-		write(fmt.Sprintf("wrong%d/pause.go", i), pauseSource)
+		write(fmt.Sprintf("wrong%d/yield.go", i), yieldSource)
 		write(fmt.Sprintf("wrong%d/imported.go", i), importedSource)
 		found := 0
 		for _, source := range sources {

@@ -227,7 +227,7 @@ func TestCountersStartAtZero(t *testing.T) {
 	}
 }
 
-func TestGaugeFollowsAPause(t *testing.T) {
+func TestGaugeFollowsTheBreaker(t *testing.T) {
 	telemetry := New(nil, "refund.create")
 	const gauge = `pawl_kind_paused{kind="refund.create"}`
 	telemetry.OnEvent(t.Context(), pawl.Event{Type: pawl.EventPaused, Kind: "refund.create"})

@@ -10,7 +10,7 @@ import (
 )
 
 // This file detects the kinds whose actions can't be sent: their provider rejects Pawl's credentials, such as an
-// expired API key, or they are paused.
+// expired API key, or their circuit breaker is open.
 
 // Both causes are recorded in an operation's reason. Scans don't return reasons, so each one costs a read. A cause
 // affects a whole kind, so a small sample is enough.
@@ -22,8 +22,8 @@ const (
 // BlockedKinds lists the kinds whose actions can't be sent. Their operations count as in progress, because Pawl keeps
 // retrying.
 type BlockedKinds struct {
-	Rejections []CredentialFailure
-	Pauses     []Pause // by the circuit breaker
+	Rejections   []CredentialFailure
+	OpenBreakers []OpenBreaker
 }
 
 // A CredentialFailure identifies a kind of action whose provider credentials don't work.
@@ -32,8 +32,8 @@ type CredentialFailure struct {
 	Operation driver.OperationID // an example of a blocked operation
 }
 
-// A Pause identifies a kind that has held actions.
-type Pause struct {
+// An OpenBreaker identifies a kind whose circuit breaker holds actions.
+type OpenBreaker struct {
 	Kind       string
 	Held       int    // an estimate, which can include some other admitted actions
 	FailedCall string // the ID of a recent operation whose call failed; empty if none was found
@@ -87,19 +87,19 @@ func (u unsettledByKind) findBlocked(ctx context.Context, s driver.Store) (block
 			blocked.Rejections = append(blocked.Rejections, CredentialFailure{Kind: kind, Operation: sample[i].ID})
 		}
 		if slices.ContainsFunc(sample, rules.IsHeldByBreaker) {
-			blocked.Pauses = append(blocked.Pauses, u.describePause(kind, sample))
+			blocked.OpenBreakers = append(blocked.OpenBreakers, u.describeBreaker(kind, sample))
 		}
 	}
 	return blocked, nil
 }
 
-// describePause estimates how many of a kind's actions are held, and selects the newest failed call that it knows of.
-func (u unsettledByKind) describePause(kind string, sample []driver.Operation) Pause {
-	pause := Pause{Kind: kind, Held: len(u[kind][driver.Admitted])}
+// describeBreaker estimates how many of a kind's actions are held, and selects the newest failed call that it knows of.
+func (u unsettledByKind) describeBreaker(kind string, sample []driver.Operation) OpenBreaker {
+	breaker := OpenBreaker{Kind: kind, Held: len(u[kind][driver.Admitted])}
 	failed := slices.Clone(u[kind][driver.NeedsReconciliation])
 	for _, op := range slices.DeleteFunc(sample, rules.IsHeld) {
 		if op.Status == driver.Admitted {
-			pause.Held--
+			breaker.Held--
 		}
 		if rules.CallStateOf(&op) == rules.CallFailed {
 			failed = append(failed, op.Brief().Position)
@@ -107,9 +107,9 @@ func (u unsettledByKind) describePause(kind string, sample []driver.Operation) P
 	}
 	if len(failed) > 0 {
 		newest := slices.MaxFunc(failed, func(a, b driver.Position) int { return a.At.Compare(b.At) })
-		pause.FailedCall = newest.ID.String()
+		breaker.FailedCall = newest.ID.String()
 	}
-	return pause
+	return breaker
 }
 
 // FindBlockedKinds returns the blocked kinds of all tenants. Like Check, it needs no Pawl credential. It returns

@@ -25,7 +25,7 @@ func TestRateLimitEndsARoundOfLookups(t *testing.T) {
 			Perform: func(context.Context, core.Call) (rules.Outcome, error) { return rules.Outcome{}, nil },
 			Find: func(context.Context, core.Call) (driver.Intent, rules.Outcome, error) {
 				lookups++
-				return driver.Intent{}, rules.Outcome{PausesKind: isLimited}, nil
+				return driver.Intent{}, rules.Outcome{ThrottlesKind: isLimited}, nil
 			},
 		}
 		config := core.Config{Passive: true, Logger: slog.New(slog.DiscardHandler)}

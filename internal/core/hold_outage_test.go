@@ -18,7 +18,7 @@ import (
 func TestActionsThatWaitedOutARateLimitCountAndAreHeld(t *testing.T) { // [G9]
 	scenario(t, func(f *fixture) {
 		w := f.serveTasks(timings.Kind{PauseAfter: 1})
-		limited := rules.Outcome{Type: rules.OutcomeNotSent, PausesKind: true, Reason: "status 429"}
+		limited := rules.Outcome{Type: rules.OutcomeNotSent, ThrottlesKind: true, Reason: "status 429"}
 		tasks := []core.Task{w.admit("a", ""), w.admit("b", "")}
 		for range 2 {
 			w.report(tasks[0], limited)
@@ -28,8 +28,8 @@ func TestActionsThatWaitedOutARateLimitCountAndAreHeld(t *testing.T) { // [G9]
 		w.report(must.Value(w.gate.StartTask(w.Context(), tasks[0].Token)), rules.Outcome{})
 		w.report(tasks[1], limited)
 		w.recoverAfter(5 * time.Second)
-		if op := w.row(tasks[1].Operation.ID.String()); !w.isPaused() || !rules.IsHeldReason(op.Reason) {
-			w.Errorf("paused = %v, and the unsent action has the reason %q", w.isPaused(), op.Reason)
+		if op := w.row(tasks[1].Operation.ID.String()); !w.breakerIsOpen() || !rules.IsHeldReason(op.Reason) {
+			w.Errorf("open = %v, and the unsent action has the reason %q", w.breakerIsOpen(), op.Reason)
 		}
 	})
 }
@@ -41,8 +41,8 @@ func TestWebhookClearsOnlyItsOwnAction(t *testing.T) { // [G9]
 		w.report(first, rules.Outcome{})
 		w.report(second, rules.Outcome{})
 		w.observeSuccess(first)
-		if !w.isPaused() {
-			w.Error("the pause has ended, although a failure remains")
+		if !w.breakerIsOpen() {
+			w.Error("the breaker has closed, although a failure remains")
 		}
 	})
 }
@@ -77,13 +77,14 @@ func TestServerReadsWhatWasReportedToAnother(t *testing.T) { // [G9]
 			}
 			time.Sleep(10 * time.Second)
 			probe := w.admit("probe", "")
-			if len(sent) != c.wantSent || !w.isPaused() {
-				w.Errorf("%s: %d calls failed, and after their resolution, paused = %v", name, len(sent), w.isPaused())
+			if len(sent) != c.wantSent || !w.breakerIsOpen() {
+				w.Errorf("%s: %d calls failed, and after their resolution, open = %v",
+					name, len(sent), w.breakerIsOpen())
 			}
 			other.report(probe, rules.Outcome{Type: rules.OutcomeSucceeded})
 			w.recoverAfter(10 * time.Second)
-			if w.isPaused() {
-				w.Errorf("%s: the probe's success hasn't ended the pause", name)
+			if w.breakerIsOpen() {
+				w.Errorf("%s: the probe's success hasn't closed the breaker", name)
 			}
 		})
 	}

@@ -22,13 +22,13 @@ func (w workerFixture) observeSuccess(task core.Task) {
 	}))
 }
 
-func (w *fixture) isPaused() bool {
-	paused, _ := w.countEvents(pawl.EventPaused)
-	resumed, _ := w.countEvents(pawl.EventResumed)
-	return paused > resumed
+func (w *fixture) breakerIsOpen() bool {
+	opened, _ := w.countEvents(pawl.EventPaused)
+	closed, _ := w.countEvents(pawl.EventResumed)
+	return opened > closed
 }
 
-func TestWhatStartsAPause(t *testing.T) { // [G9]
+func TestWhatOpensTheBreaker(t *testing.T) { // [G9]
 	notSent, success := rules.Outcome{Type: rules.OutcomeNotSent}, rules.Outcome{Type: rules.OutcomeSucceeded}
 	ending := func(out rules.Outcome) func(workerFixture) {
 		return func(w workerFixture) { w.report(w.admit("a", ""), out) }
@@ -37,12 +37,12 @@ func TestWhatStartsAPause(t *testing.T) { // [G9]
 		play   func(workerFixture)
 		counts bool
 	}{
-		"unknown":       {ending(rules.Outcome{}), true},
-		"not sent":      {ending(notSent), true},
-		"a decline":     {ending(rules.Outcome{Type: rules.OutcomeFailed}), false},
-		"pending":       {ending(rules.Pending("re_1", "")), false},
-		"a 429's pause": {ending(rules.Outcome{Type: rules.OutcomeNotSent, PausesKind: true}), false},
-		"a misfit":      {ending(rules.Outcome{Type: rules.OutcomeNotSent, Misfit: true}), false},
+		"unknown":          {ending(rules.Outcome{}), true},
+		"not sent":         {ending(notSent), true},
+		"a decline":        {ending(rules.Outcome{Type: rules.OutcomeFailed}), false},
+		"pending":          {ending(rules.Pending("re_1", "")), false},
+		"a 429's throttle": {ending(rules.Outcome{Type: rules.OutcomeNotSent, ThrottlesKind: true}), false},
+		"a misfit":         {ending(rules.Outcome{Type: rules.OutcomeNotSent, Misfit: true}), false},
 		"a crash": {counts: true, play: func(w workerFixture) {
 			w.admit("a", "")
 			w.recoverAfter(time.Minute)
@@ -59,14 +59,14 @@ func TestWhatStartsAPause(t *testing.T) { // [G9]
 			c.play(w)
 			w.report(w.admit("second failure", ""), notSent)
 			isHeld := w.admit("next", "").Token == ""
-			if isHeld != c.counts || w.isPaused() != c.counts {
-				w.Errorf("%s: held = %v, paused = %v; want %v", name, isHeld, w.isPaused(), c.counts)
+			if isHeld != c.counts || w.breakerIsOpen() != c.counts {
+				w.Errorf("%s: held = %v, open = %v; want %v", name, isHeld, w.breakerIsOpen(), c.counts)
 			}
 		})
 	}
 }
 
-func TestWhatEndsAPause(t *testing.T) { // [G9]
+func TestWhatClosesTheBreaker(t *testing.T) { // [G9]
 	success := rules.Outcome{Type: rules.OutcomeSucceeded}
 	for name, c := range map[string]struct {
 		play func(w workerFixture, inFlight, failed core.Task)
@@ -90,8 +90,8 @@ func TestWhatEndsAPause(t *testing.T) { // [G9]
 			w.report(failed, rules.Outcome{})
 			c.play(w, inFlight, failed)
 			runs := w.admit("next", "").CallWithin > 0
-			if runs != c.ends || w.isPaused() == c.ends {
-				w.Errorf("%s: the next action runs = %v, paused = %v", name, runs, w.isPaused())
+			if runs != c.ends || w.breakerIsOpen() == c.ends {
+				w.Errorf("%s: the next action runs = %v, open = %v", name, runs, w.breakerIsOpen())
 			}
 		})
 	}
@@ -129,7 +129,7 @@ func TestHeldActionsWaitSilentlyUntilTheirWindowEnds(t *testing.T) { // [G9]
 			_, err := w.gate.StartTask(w.Context(), task.Token)
 			w.wantErr("a permit after the call window", err, driver.ErrNotOwner)
 		}
-		if op := w.admit("149", "").Operation; !rules.HasNeverStarted(op) || !w.isPaused() {
+		if op := w.admit("149", "").Operation; !rules.HasNeverStarted(op) || !w.breakerIsOpen() {
 			w.Errorf("after its window, the operation is %v: %s", op.Status, op.Reason)
 		}
 	})
@@ -158,7 +158,7 @@ func TestPauseAfterIsValidated(t *testing.T) {
 	})
 }
 
-func TestExecuteFuncSharesItsKindsPause(t *testing.T) { // [G9]
+func TestExecuteFuncSharesItsKindsBreaker(t *testing.T) { // [G9]
 	scenario(t, func(w *fixture) {
 		w.config.Passive = true
 		handler := w.newHandler(func(h *bankHandler) { h.timings.PauseAfter = 1 })

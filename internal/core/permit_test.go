@@ -17,7 +17,7 @@ import (
 // slowAdmission is a store that confirms an insert so late that the owner reads the row before it calls the provider.
 type slowAdmission struct {
 	driver.Store
-	pauseAfterRead bool // simulates a process pause that lasts until the call window ends
+	suspendAfterRead bool // simulates a process that is suspended until the call window ends
 }
 
 func (s slowAdmission) Admit(ctx context.Context, n driver.NewOperation) (driver.Operation, bool, error) {
@@ -28,7 +28,7 @@ func (s slowAdmission) Admit(ctx context.Context, n driver.NewOperation) (driver
 
 func (s slowAdmission) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
 	found, err := s.Store.Find(ctx, id)
-	if s.pauseAfterRead && found.Operation != nil {
+	if s.suspendAfterRead && found.Operation != nil {
 		time.Sleep(time.Until(found.Operation.CallBy))
 	}
 	return found, err
@@ -36,14 +36,14 @@ func (s slowAdmission) Find(ctx context.Context, id driver.OperationID) (driver.
 
 // A read that shows a usable permit doesn't allow a call if the permit expires before the read returns [O5].
 func TestInitialPermitExpiresDuringOwnershipCheck(t *testing.T) {
-	for pause, want := range map[bool]int32{false: 1, true: 0} {
+	for suspend, want := range map[bool]int32{false: 1, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			memory, err := memstore.New(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			var calls atomic.Int32
-			g, err := core.New(t.Context(), slowAdmission{memory, pause}, core.Config{Passive: true}, []core.Handler{{
+			g, err := core.New(t.Context(), slowAdmission{memory, suspend}, core.Config{Passive: true}, []core.Handler{{
 				Kind: creditRequest.Intent.Kind,
 				Perform: func(context.Context, core.Call) (rules.Outcome, error) {
 					calls.Add(1)
@@ -58,7 +58,7 @@ func TestInitialPermitExpiresDuringOwnershipCheck(t *testing.T) {
 			time.Sleep(time.Until(op.CallBy)) // the owner continues in the background if Execute times out
 			synctest.Wait()
 			if got := calls.Load(); got != want {
-				t.Errorf("pause %v: got %d provider calls (%v), want %d", pause, got, err, want)
+				t.Errorf("suspended %v: got %d provider calls (%v), want %d", suspend, got, err, want)
 			}
 		})
 	}

@@ -123,11 +123,11 @@ func (s *Slots) Take(kind string) (release func()) {
 	})
 }
 
-// RunFillLoop calls Fill in rounds until ctx is done. After a round finishes or fails, it calls pause with Fill's
+// RunFillLoop calls Fill in rounds until ctx is done. After a round finishes or fails, it calls sleep with Fill's
 // result, which must block until the next round is due. A round that outlasts interval restarts immediately with all
 // kinds, so that one kind's backlog doesn't stop the polling for the others.
 func (s *Slots) RunFillLoop(ctx context.Context, interval time.Duration, kinds []string, start Starter,
-	pause func(error),
+	sleep func(error),
 ) {
 	for ctx.Err() == nil {
 		round, cancel := context.WithTimeout(ctx, interval)
@@ -137,6 +137,6 @@ func (s *Slots) RunFillLoop(ctx context.Context, interval time.Duration, kinds [
 		if err != nil && err == round.Err() || ctx.Err() != nil {
 			continue
 		}
-		pause(err)
+		sleep(err)
 	}
 }

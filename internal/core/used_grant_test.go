@@ -74,7 +74,7 @@ func TestRecoveryFindsASuccessThatWasNotWritten(t *testing.T) {
 	})
 }
 
-func TestAPausedOwnersTimeoutKeepsTheRecoveredSuccess(t *testing.T) { // [M2, O1]
+func TestASuspendedOwnersTimeoutKeepsTheRecoveredSuccess(t *testing.T) { // [M2, O1]
 	scenario(t, func(w *fixture) {
 		w.config.Passive = true
 		sleeper := w.start(w.newHandler(func(t *bankHandler) {

@@ -3,7 +3,7 @@ package rules
 import "github.com/pawl-go/pawl/driver"
 
 // A CallState is what a stored operation shows about its provider's health. A process needs it if a call was reported
-// to another process. It can start or end a pause, and has no part in permits or outcomes [G9].
+// to another process. It can open or close a breaker, and has no part in permits or outcomes [G9].
 type CallState uint8
 
 // The values of a CallState.

@@ -12,7 +12,7 @@ import (
 )
 
 // This file is a model checker for the rules: one operation, three owners, one provider, and every order of events. A
-// process can pause permanently at any point, and any report can arrive late or twice. The provider must never perform
+// process can stop permanently at any point, and any report can arrive late or twice. The provider must never perform
 // the action twice, and the record must never be wrong about it. Nor may a permit be outstanding that no owner has used
 // or still holds, because that would cause a needless escalation.
 

@@ -32,9 +32,9 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 			rules.Resolution{Outcome: rules.Outcome{Type: out}, MayStillRun: mayStillRun}, startTime.Add(after))
 		return driver.ReasonOf(err)
 	}
-	takeOver := func(after time.Duration, status driver.Status, pause time.Duration) string {
+	takeOver := func(after time.Duration, status driver.Status, backoff time.Duration) string {
 		o := owned
-		o.Status, o.RecoverAt = status, o.RecoverAt.Add(pause)
+		o.Status, o.RecoverAt = status, o.RecoverAt.Add(backoff)
 		if c, _ := rules.TakeOver(o, time.Minute, "recovery", startTime.Add(after)); c.Write {
 			return ""
 		}
@@ -52,7 +52,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 		"C-D2 recovery, while the lease is live":     {takeOver(time.Minute-1, driver.Admitted, -time.Minute), "skipped"},
 		"recovery, when the lease ends":              {takeOver(time.Minute, driver.Unknown, 0), ""},
 		"C-D3 recovery, after the owner completed":   {takeOver(time.Hour, driver.Succeeded, 0), "skipped"},
-		"recovery, during a pause":                   {takeOver(time.Minute, driver.Unknown, 1), "skipped"},
+		"recovery, during the backoff":               {takeOver(time.Minute, driver.Unknown, 1), "skipped"},
 		"a person, while the lease is live":          {resolve(succeeded, time.Minute-1, driver.Unknown, 0, false), refused},
 		"a person, when the lease ends":              {resolve(failed, time.Minute, driver.Unknown, 0, false), ""},
 		"a person, while a call may still run":       {resolve(failed, time.Hour, driver.Conflict, 1, false), refused},

@@ -50,7 +50,7 @@ func TestBackoffSleep(t *testing.T) {
 		timeout, stop, want time.Duration
 		whole               bool
 	}{
-		"the whole pause":  {timeout: never, stop: never, want: time.Minute, whole: true},
+		"the whole delay":  {timeout: never, stop: never, want: time.Minute, whole: true},
 		"the context ends": {timeout: time.Second, stop: never, want: time.Second},
 		"it is stopped":    {timeout: never, stop: time.Second, want: time.Second},
 	} {

@@ -165,11 +165,11 @@ func TestRun_CallsOnceOrReleasesThePermit(t *testing.T) {
 		"the admission's response is lost":  {fault: once("admit", fault{dropResponse: true}), called: true},
 		"the permission's response is lost": {fault: once("ask", fault{dropResponse: true}), called: true},
 		"the question never arrives":        {fault: once("ask", fault{dropRequest: true}), called: true},
-		"a pause after the permission":      {fault: once("ask", fault{delay: 20 * time.Second}), called: true},
+		"a delay after the permission":      {fault: once("ask", fault{delay: 20 * time.Second}), called: true},
 		"the report's response is lost":     {fault: once("report", fault{dropResponse: true}), called: true},
 		"a short outage":                    {fault: outage(10), called: true},
 		"an outage beyond the lease":        {fault: outage(300)},
-		"a pause beyond the lease":          {fault: once("ask", fault{delay: time.Hour})},
+		"a delay beyond the lease":          {fault: once("ask", fault{delay: time.Hour})},
 		"an older server":                   {fault: always(fault{}), older: true, called: true},
 		"an older server's lost permission": {fault: once("ask", fault{dropResponse: true}), older: true},
 		"a FirstCallWithin that was set": {

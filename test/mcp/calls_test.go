@@ -301,7 +301,7 @@ func TestOtherMessagesPass(t *testing.T) {
 		w.await(&w.events, "canceled")
 		w.eventually("a notification", func() bool {
 			mcp.AddTool(w.lastServer.Load(), &mcp.Tool{Name: "new"}, w.handleCall)
-			time.Sleep(50 * time.Millisecond) // the SDK tells clients only after a pause in the changes
+			time.Sleep(50 * time.Millisecond) // the SDK tells clients only after a gap in the changes
 			return a.notifications.has("tools changed")
 		})
 		w.equal("requests", len(w.requests()), 0)

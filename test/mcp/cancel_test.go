@@ -106,8 +106,8 @@ func TestStoppingAToolWithdrawsTheCallBehindIt(t *testing.T) { // [T5]
 	})
 }
 
-// pause makes the next call of a tool wait until resume.
-func (w *fixture) pause() (resume func()) {
+// blockNextCall makes the next call of a tool wait until resume.
+func (w *fixture) blockNextCall() (resume func()) {
 	resumed, resume := context.WithCancel(w.Context())
 	w.onNextCall.Store(new(func(context.Context) { <-resumed.Done() }))
 	return resume
@@ -117,7 +117,7 @@ func TestCallThatArrivedBeforeAFailureIsQueuedBehindIt(t *testing.T) { // [T5]
 	eachMode(t, proxyModes[:1], func(w *fixture) {
 		w.autoApprove()
 		a := w.agent()
-		resume := w.pause()
+		resume := w.blockNextCall()
 		go func() { _, _ = a.try(createTool, `{"amount":"1.00","fail":1}`) }()
 		w.await(&w.calls, createTool)
 		var once sync.Once

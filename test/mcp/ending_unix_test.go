@@ -44,7 +44,7 @@ func TestEveryShutdownLetsARunningToolFinish(t *testing.T) { // [E1]
 		}
 		a := w.agent()
 		p, id := a.proxy, a.call("waiting", createTool, creditArgs).id
-		resume := w.pause()
+		resume := w.blockNextCall()
 		w.approve(id)
 		w.await(&w.calls, createTool)
 		switch {

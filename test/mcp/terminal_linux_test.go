@@ -39,7 +39,7 @@ func TestLauncherAsksAtTheTerminal(t *testing.T) {
 		fmt.Fprintln(keyboard, "sesame")
 		a := w.agent()
 		id := a.call("waiting", createTool, creditArgs).id
-		resume := w.pause()
+		resume := w.blockNextCall()
 		w.approve(id)
 		w.await(&w.calls, createTool)
 		fmt.Fprint(keyboard, "\x03") // Ctrl-C

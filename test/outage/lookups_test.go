@@ -38,7 +38,7 @@ func (day badDay) playLookupOutage(t *testing.T, servers int, during pawl.Status
 			}
 		}
 	}
-	var requesters sync.WaitGroup // all calls start before the kind can pause
+	var requesters sync.WaitGroup // all calls start before the breaker can open
 	for number := range day.refunds {
 		requesters.Go(func() { _, _ = app.Run(t.Context(), day.request(number)) })
 	}

@@ -277,7 +277,7 @@ func (p *provider) Perform(ctx context.Context, c pawl.Call[refund]) (pawl.Outco
 		if time.Until(p.repairAt) > p.day.lasts-rateLimitPeriod {
 			var limited pawl.Outcome // as a provider file reports it; a worker sends only "not sent"
 			core.WrapInto(&limited, rules.Outcome{
-				Type: rules.OutcomeNotSent, Reason: "status 429", PausesKind: true, RetryAfter: 30 * time.Second,
+				Type: rules.OutcomeNotSent, Reason: "status 429", ThrottlesKind: true, RetryAfter: 30 * time.Second,
 			})
 			return limited, nil
 		}

@@ -65,10 +65,10 @@ func (p *process) chooseFault(o *order, message string, latency time.Duration) c
 // exchange sends a request from p, and reports whether its response arrived. As on a real network, the receiver handles
 // the request even if the sender has timed out or crashed in the meantime.
 func exchange[T any](ctx context.Context, p *process, f callFault, handle func() T) (response T, arrived bool) {
-	p.paused.await()
+	p.suspended.await()
 	if p.dead.Load() || f.requestLost || ctx.Err() != nil {
 		wait.Sleep(ctx, f.requestDelay)
-		p.paused.await()
+		p.suspended.await()
 		return response, false
 	}
 	responses := make(chan T, 1)
@@ -83,7 +83,7 @@ func exchange[T any](ctx context.Context, p *process, f callFault, handle func()
 		arrived = !f.responseLost
 	case <-ctx.Done():
 	}
-	p.paused.await()
+	p.suspended.await()
 	return response, arrived && !p.dead.Load()
 }
 
@@ -183,7 +183,7 @@ func (w *simulation) serve(ctx context.Context, original *http.Request, body []b
 		}
 	}()
 	n := w.anyNode()
-	n.paused.await()
+	n.suspended.await()
 	r := original.Clone(ctx)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	recorder := httptest.NewRecorder()

@@ -116,8 +116,8 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 		return rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: pick(w.rng, 0, 0, 20*time.Second)}, nil
 	}
 	f := w.chooseProviderFault()
-	if w.scenario.pauses && w.faultChance(15) {
-		w.later(3*time.Second, func() { p.pause(w.rng.upTo(time.Minute)) })
+	if w.scenario.suspensions && w.faultChance(15) {
+		w.later(3*time.Second, func() { p.suspend(w.rng.upTo(time.Minute)) })
 	}
 	o.inFlight.extend(w.timings.CallTimeout + f.requestDelay)
 	outcome, arrived := exchange(ctx, p, f, func() rules.Outcome { return w.receiveCall(o, f.duplicated) })

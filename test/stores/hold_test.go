@@ -40,7 +40,7 @@ func (b *brokenBank) Perform(context.Context, pawl.Call[payout]) (pawl.Outcome, 
 	return pawl.Succeeded("paid"), nil
 }
 
-func TestHeldActionsRunOnceAfterThePause(t *testing.T) { // [G9]
+func TestHeldActionsRunOnceAfterTheBreakerCloses(t *testing.T) { // [G9]
 	enginetest.RunParallel(t, enginetest.Durable(), func(t *testing.T, url string) {
 		ctx, store, bank := t.Context(), enginetest.Open(t, url), &brokenBank{}
 		config := &pawl.Config{Passive: true, Logger: discardLogger()}

@@ -38,8 +38,8 @@
 //
 // The test injects these faults:
 //
-//   - Instance killed or paused (all setups): SIGKILL or SIGSTOP, during a provider call if possible; some pauses
-//     outlast a lease.
+//   - Instance killed or suspended (all setups): SIGKILL or SIGSTOP, during a provider call if possible; some
+//     suspensions outlast a lease.
 //   - Clock jump (all setups): forward and backward, within ClockStepBound. PostgreSQL runs with libfaketime. For
 //     SQLite, the test's build replaces the line that reads the clock. For MongoDB, a proxy shifts the time that each
 //     router returns.
@@ -64,8 +64,8 @@
 // Three more faults only add load. Nothing fails, and the store stays within its declared bounds.
 //
 //   - Slow commits (all setups): for longer than a lease, commits take 1.1 s, 2 s, or 3 s. Another connection holds
-//     SQLite's write lock, a proxy delays PostgreSQL's confirmations, SIGSTOP pauses the cluster's standbys, and a fail
-//     point stops MongoDB's replication.
+//     SQLite's write lock, a proxy delays PostgreSQL's confirmations, SIGSTOP suspends the cluster's standbys, and a
+//     fail point stops MongoDB's replication.
 //   - Burst of orders (all setups): 16 times the usual number of callers arrive at once, and retry each request that
 //     gets no response.
 //   - Connection pool held (all setups): for five seconds, 48 callers keep the library busy with ExecuteTx; each
@@ -92,7 +92,7 @@
 //     requests without a response account for an unused slot. Threats: racing requesters on all instances, kills, lost
 //     responses.
 //   - Only the owner calls (O1, O2, O5, E2, E5): at most one credit; each success and failure agrees with the ledger.
-//     Threats: kills, pauses, clock jumps, delayed calls.
+//     Threats: kills, suspensions, clock jumps, delayed calls.
 //   - Recovery (E1, E6): each operation settles, or requires manual reconciliation for a stated reason. Threats: kills,
 //     lost responses, callers that disconnect.
 //   - An operator's pause (H1, H2): no provider call for an order that began during it; each held action runs
@@ -115,14 +115,14 @@
 // uncalled operations by cause:
 //
 //   - The owner was killed: the owner's process exited before the next takeover.
-//   - The owner was paused: a pause lasted more than two seconds, and overlapped the last two seconds of the lease.
+//   - The owner was suspended: that lasted more than two seconds, and overlapped the last two seconds of the lease.
 //   - The store was unavailable: an outage overlapped those two seconds.
-//   - The owner's server was unavailable: the client was the owner, and pawl serve was down or paused during those two
-//     seconds.
+//   - The owner's server was unavailable: the client was the owner, and pawl serve was down or suspended during those
+//     two seconds.
 //
 // On PostgreSQL and on each MongoDB shard, the test also writes without Pawl. If none of these writes is confirmed
 // within the store's declared bounds, 4 s and 6 s respectively, that counts as an outage too. On SQLite, it counts as
-// an outage if a paused instance holds the write lock, or if the test itself holds the lock for more than 4 s.
+// an outage if a suspended instance holds the write lock, or if the test itself holds the lock for more than 4 s.
 //
 // No other cause is accepted: not slow commits, load, broken connections, or an outage that ended earlier. Each
 // instance reports to the test which operations it owns. If no instance received the confirmation of an admission, or

@@ -20,14 +20,14 @@ import (
 type doubtCause string
 
 const (
-	noKnownCause doubtCause = "false doubt"
-	ownerKilled  doubtCause = "its owner was killed"
-	ownerPaused  doubtCause = "its owner was paused"
-	serverDown   doubtCause = "its owner's server was away"
-	storeDown    doubtCause = "the store was away"
-	noDoubt      doubtCause = ""
-	otherDoubts             = "other uncalled operations"
-	neverStarted            = "never started"
+	noKnownCause   doubtCause = "false doubt"
+	ownerKilled    doubtCause = "its owner was killed"
+	ownerSuspended doubtCause = "its owner was suspended"
+	serverDown     doubtCause = "its owner's server was away"
+	storeDown      doubtCause = "the store was away"
+	noDoubt        doubtCause = ""
+	otherDoubts               = "other uncalled operations"
+	neverStarted              = "never started"
 )
 
 // reportWindow is the end of a lease in which an owner must reach the store: the time for one read and one write.
@@ -173,7 +173,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // findFault returns the fault that kept an owner from recording that it made no call. A fault that ended before
-// reportWindow doesn't count, nor do slow commits, load, short pauses, or broken connections.
+// reportWindow doesn't count, nor do slow commits, load, short suspensions, or broken connections.
 func (t *timeline) findFault(o owner, s ownership, lease time.Duration) doubtCause {
 	windowStart := s.from.Add(lease - clockStep - reportWindow)
 	// A call permit can renew the lease before it ends. If recovery comes later than that, the rest doesn't count.
@@ -185,13 +185,13 @@ func (t *timeline) findFault(o owner, s ownership, lease time.Duration) doubtCau
 		return ownerKilled
 	case windowStart.After(s.until): // It gave the operation back, so it reached the store.
 		return noDoubt
-	case t.has(ownerPaused, o.instance, windowStart, s.until):
-		return ownerPaused
+	case t.has(ownerSuspended, o.instance, windowStart, s.until):
+		return ownerSuspended
 	case t.has(storeDown, "", windowStart, s.until):
 		return storeDown
 	case o.instance != clientName:
 		return noDoubt
-	case t.has(serverDown, serveName, windowStart, s.until), t.has(ownerPaused, serveName, windowStart, s.until):
+	case t.has(serverDown, serveName, windowStart, s.until), t.has(ownerSuspended, serveName, windowStart, s.until):
 		return serverDown
 	}
 	return noDoubt
@@ -240,7 +240,7 @@ func TestDoubtRequiresAnExplainingFault(t *testing.T) {
 		"killed earlier":      {via: libraryA, fault: faultAt(ownerKilled, libraryA, -1, -1), want: noKnownCause},
 		"killed later":        {via: libraryA, fault: faultAt(ownerKilled, libraryA, 12, 12), want: noKnownCause},
 		"another one killed":  {via: libraryA, fault: faultAt(ownerKilled, libraryB, 1, 1), want: noKnownCause},
-		"paused":              {via: libraryA, fault: faultAt(ownerPaused, libraryA, 0, 11), want: ownerPaused},
+		"suspended":           {via: libraryA, fault: faultAt(ownerSuspended, libraryA, 0, 11), want: ownerSuspended},
 		"store away":          {via: libraryA, fault: faultAt(storeDown, "", 0, 9), want: storeDown},
 		"store back in time":  {via: libraryA, fault: faultAt(storeDown, "", 0, 6), want: noKnownCause},
 		"server away":         {via: clientName, fault: faultAt(serverDown, serveName, 0, 9), want: serverDown},

@@ -55,10 +55,10 @@ func (r *run) injectFaults(s faultPlan, length time.Duration) {
 	})
 	running.Go(func() { // One at a time, so that the orders in flight stay bounded.
 		rng := rand.New(rand.NewPCG(r.seed+3, 0))
-		for pause := 3 * time.Second; wait.Sleep(ctx, pause); {
+		for delay := 3 * time.Second; wait.Sleep(ctx, delay); {
 			r.injectFault(r.choose(rng, load), rng)
 			if r.firstUninjected(load) < 0 {
-				pause = time.Duration(20+rng.IntN(40)) * time.Second
+				delay = time.Duration(20+rng.IntN(40)) * time.Second
 			}
 		}
 	})

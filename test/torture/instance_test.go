@@ -40,7 +40,7 @@ type instance struct {
 	process   atomic.Pointer[os.Process]
 	inFlight  atomic.Int32               // calls in flight
 	rpcClient atomic.Pointer[rpc.Client] // nil until the store is open
-	paused    atomic.Bool
+	suspended atomic.Bool
 	faultMu   sync.Mutex // One fault at a time holds it.
 }
 
@@ -216,15 +216,15 @@ func (r *run) instanceFaults() []fault {
 			return do(in)
 		}
 	}
-	pause := func(length time.Duration) func(*rand.Rand) bool {
+	suspend := func(length time.Duration) func(*rand.Rand) bool {
 		return onRandomInstance(func(in *instance) bool {
 			stopped := in.sendSignal(syscall.SIGSTOP)
-			in.paused.Store(true)
-			defer in.paused.Store(false)
+			in.suspended.Store(true)
+			defer in.suspended.Store(false)
 			since := time.Now()
 			wait.Sleep(r.ctx, length)
-			if time.Since(since) > reportWindow { // On a busy machine, even a short pause can last that long.
-				r.faultLog.add(ownerPaused, in.name, since)
+			if time.Since(since) > reportWindow { // On a busy machine, even a short suspension can last that long.
+				r.faultLog.add(ownerSuspended, in.name, since)
 				if holdsSQLiteLock(in.process.Load()) {
 					r.faultLog.add(storeDown, "", since)
 				}
@@ -232,16 +232,16 @@ func (r *run) instanceFaults() []fault {
 			return in.sendSignal(syscall.SIGCONT) && stopped
 		})
 	}
-	long := pause(r.timings.RecoveryLease + time.Second)
-	var longPauseMu sync.Mutex // Another instance must run, to take over.
+	long := suspend(r.timings.RecoveryLease + time.Second)
+	var longSuspensionMu sync.Mutex // Another instance must run, to take over.
 	return []fault{
 		{"instance killed", 20, onRandomInstance(func(in *instance) bool { return in.sendSignal(syscall.SIGKILL) })},
-		{"instance paused", 35, pause(200 * time.Millisecond)},
-		{"instance paused beyond its leases", 1, func(rng *rand.Rand) bool {
-			if !longPauseMu.TryLock() {
+		{"instance suspended", 35, suspend(200 * time.Millisecond)},
+		{"instance suspended beyond its leases", 1, func(rng *rand.Rand) bool {
+			if !longSuspensionMu.TryLock() {
 				return false
 			}
-			defer longPauseMu.Unlock()
+			defer longSuspensionMu.Unlock()
 			return long(rng)
 		}},
 	}

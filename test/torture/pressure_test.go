@@ -52,7 +52,7 @@ func (r *run) holdWriteLock(path string, d time.Duration) bool {
 	must.Succeed(r, err)
 	defer db.Close()
 	tx, err := db.Begin()
-	if err != nil { // A paused instance can have the lock.
+	if err != nil { // A suspended instance can have the lock.
 		return false
 	}
 	locked := time.Now()

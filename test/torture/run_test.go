@@ -27,7 +27,7 @@ const (
 	// The ages of an order. Callers give up long before a purge, because a purged key may run again [B3].
 	auditAge  = 30 * time.Second
 	giveUpAge = 45 * time.Second
-	oldestAge = 8 * time.Minute // Recovery pauses for up to five minutes.
+	oldestAge = 8 * time.Minute // Recovery backs off for up to five minutes.
 )
 
 // run is one store, its instances, their bank, and their callers.
@@ -200,7 +200,7 @@ func (r *run) callThrottled(o *order, v verb, until time.Duration) Answer {
 
 // callWithRetry tries the instances in turn until one responds or the order is too old.
 func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Answer {
-	for pause := 5 * time.Millisecond; o.age() < until && r.ctx.Err() == nil; turn++ {
+	for delay := 5 * time.Millisecond; o.age() < until && r.ctx.Err() == nil; turn++ {
 		o.mu.Lock()
 		q := Command{v, o.orderSpec, 2 * time.Second, o.records.key, o.records.receipt().Credit}
 		o.mu.Unlock()
@@ -218,8 +218,8 @@ func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Ans
 		if a := in.ask(o, q); a.State != unanswered {
 			return a
 		}
-		time.Sleep(pause)
-		pause = min(2*pause, 500*time.Millisecond)
+		time.Sleep(delay)
+		delay = min(2*delay, 500*time.Millisecond)
 	}
 	return Answer{}
 }
@@ -227,7 +227,7 @@ func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Ans
 // ask makes one call and records it. As a load balancer does, it leaves out an instance that doesn't run.
 func (in *instance) ask(o *order, q Command) Answer {
 	desk := in.rpcClient.Load()
-	if desk == nil || in.paused.Load() {
+	if desk == nil || in.suspended.Load() {
 		return Answer{}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)

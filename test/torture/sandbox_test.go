@@ -75,8 +75,8 @@ func sandbox(t *testing.T, env []string, do func(dir string)) {
 }
 
 // raisePriority schedules this process ahead of its children until the test ends. It is their network and their
-// provider, and it ends each fault. If it competed equally with dozens of them, a pause of 0.2 s could last a whole
-// lease. Without the necessary privilege, raisePriority does nothing.
+// provider, and it ends each fault. If it competed equally with dozens of them, a suspension of 0.2 s could last a
+// whole lease. Without the necessary privilege, raisePriority does nothing.
 func raisePriority(t *testing.T) {
 	highPriority := &unix.SchedAttr{Nice: -15, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
 	var running sync.WaitGroup

@@ -189,7 +189,7 @@ func newSQLiteOnDisk(t *testing.T, dir string) (*run, string, faultPlan) {
 	emptyLog := func() { // Otherwise, SQLite reuses its log, and needs no room.
 		db, err := sql.Open("sqlite", filepath.Join(disk.path, "pawl.db?_pragma=busy_timeout(1000)"))
 		must.Succeed(t, err)
-		_, _ = db.Exec("PRAGMA wal_checkpoint(TRUNCATE)") // A paused instance can have the lock.
+		_, _ = db.Exec("PRAGMA wal_checkpoint(TRUNCATE)") // A suspended instance can have the lock.
 		must.Succeed(t, db.Close())
 	}
 	s.outages = []fault{

@@ -15,7 +15,7 @@ type providerError struct {
 	text           string // never contains the action's details or text from the provider [S2]
 	code           string // the provider's error code; stored in the reason, but not logged
 	retryAfter     time.Duration
-	pausesKind     bool // retryAfter applies to every operation of the kind
+	throttlesKind  bool // retryAfter applies to every operation of the kind
 	backsOff       bool // the provider gave no delay, so retryAfter is try_later.pause, which doubles if it recurs
 	badCredentials bool // requests will keep failing until an operator replaces a secret
 }
@@ -42,7 +42,7 @@ func asProviderError(err error) providerError {
 func errorOutcome(outcomeType rules.OutcomeType, err error) rules.Outcome {
 	cause := asProviderError(err)
 	out := rules.Outcome{Type: outcomeType, Reason: withCode(cause.text, cause.code), RetryAfter: cause.retryAfter}
-	out.PausesKind = cause.pausesKind
+	out.ThrottlesKind = cause.throttlesKind
 	out.BacksOff = cause.backsOff
 	switch {
 	case cause.badCredentials:

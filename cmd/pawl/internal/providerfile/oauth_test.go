@@ -66,10 +66,10 @@ func TestNoCallIsSentWithoutToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		h     http.HandlerFunc
 		alarm bool
-		pause time.Duration
+		delay time.Duration
 	}{
 		"rejected":      {h: respond(401, "private"), alarm: true},
-		"rate limit":    {h: withHeaders(respond(429, "private"), "Retry-After", "90"), pause: 90 * time.Second},
+		"rate limit":    {h: withHeaders(respond(429, "private"), "Retry-After", "90"), delay: 90 * time.Second},
 		"broken":        {h: hangUp},
 		"redirect":      {h: withHeaders(respond(307, ""), "Location", "/private")},
 		"no token":      {h: respond(200, "<html>private")},
@@ -79,7 +79,7 @@ func TestNoCallIsSentWithoutToken(t *testing.T) {
 		p := loadWithServer(t, copyEdited(t, payPalFile), requests.ServeHTTP)
 		out, err := p.perform(t.Context(), core.Call{Operation: driver.Operation{Intent: p.exampleIntent()}})
 		alarm := driver.ReasonOf(out.Problem) == rules.ReasonCredentials
-		if err != nil || out.Type != rules.OutcomeNotSent || alarm != c.alarm || out.RetryAfter != c.pause ||
+		if err != nil || out.Type != rules.OutcomeNotSent || alarm != c.alarm || out.RetryAfter != c.delay ||
 			strings.Contains(out.Reason, "private") || requests.requests.Load() != 1 {
 			t.Errorf("%s: got %+v, %v after %d requests", name, out, err, requests.requests.Load())
 		}

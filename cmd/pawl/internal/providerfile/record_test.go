@@ -152,7 +152,7 @@ func TestFailureAfterARetryWaitsForAnotherPendingRecord(t *testing.T) { // [M3]
 	s.want(s.recoverIn(0), pawl.StatusUnknown, "pending")
 }
 
-func TestOnlyTryLaterPausesTheKind(t *testing.T) { // [G6]
+func TestOnlyTryLaterThrottlesTheKind(t *testing.T) { // [G6]
 	for status, wantCalls := range map[int]int{429: 1, 503: 20} {
 		s := newStripeMock(t)
 		s.failFirstCall(withHeaders(stripeError(status), "Retry-After", "100"))
@@ -171,7 +171,7 @@ func TestOnlyTryLaterPausesTheKind(t *testing.T) { // [G6]
 	}
 }
 
-func TestPausedOperationHoldsNoPermit(t *testing.T) { // [G6]
+func TestThrottledOperationHoldsNoPermit(t *testing.T) { // [G6]
 	s := newStripeMock(t, "for: 1d", "for: 10m")
 	s.failFirstCall(withHeaders(stripeError(429), "Retry-After", "3600"))
 	s.execute("first", "")

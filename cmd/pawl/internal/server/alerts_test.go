@@ -74,7 +74,7 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 	paid := []int{200}
 	everyTenth := func(status int) []int { return []int{status, 200, 200, 200, 200, 200, 200, 200, 200, 200} }
 	for name, in := range map[string]incident{
-		"a pause":              {lasts: short, alert: "PawlKindPaused", health: "Pawl is holding"},
+		"an open breaker":      {lasts: short, alert: "PawlKindPaused", health: "Pawl is holding"},
 		"an operator's pause":  {lasts: short, statuses: paid, isPaused: true, alert: "PawlKindPaused", health: "An operator has paused"},
 		"rejected credentials": {lasts: short, statuses: []int{401}, alert: "PawlProviderRejectsCredentials", health: "credentials for"},
 		"a stalled operation":  {lasts: short, statuses: paid, abandonsTask: true, alert: "PawlOperationStalled", health: "The oldest started"},

@@ -8,11 +8,11 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-func TestCallsResumeGraduallyAfterAPause(t *testing.T) { // [G6]
-	var p kindPause
+func TestCallsResumeGraduallyAfterAThrottle(t *testing.T) { // [G6]
+	var p throttle
 	start := time.Unix(1<<30, 0)
-	p.observe(rules.Outcome{PausesKind: true, RetryAfter: 2 * maxPause}, start)
-	p.observe(rules.Outcome{PausesKind: true, RetryAfter: time.Second}, start) // doesn't shorten it
+	p.observe(rules.Outcome{ThrottlesKind: true, RetryAfter: 2 * maxThrottle}, start)
+	p.observe(rules.Outcome{ThrottlesKind: true, RetryAfter: time.Second}, start) // doesn't shorten it
 	for _, c := range []struct{ second, waiting, want int }{
 		{-1, 99, 0},
 		{0, 99, 1},
@@ -22,7 +22,7 @@ func TestCallsResumeGraduallyAfterAPause(t *testing.T) { // [G6]
 		{31, 99, 8},
 		{61, 99, 99},
 	} {
-		now, got := start.Add(maxPause+time.Duration(c.second)*time.Second), 0
+		now, got := start.Add(maxThrottle+time.Duration(c.second)*time.Second), 0
 		for got < c.waiting && p.reserve(now, false) == 0 {
 			got++
 		}
@@ -32,25 +32,26 @@ func TestCallsResumeGraduallyAfterAPause(t *testing.T) { // [G6]
 	}
 }
 
-func TestLookupAfterTheCallWindowWaitsForTheWholePause(t *testing.T) {
+func TestLookupAfterTheCallWindowWaitsForTheWholeThrottle(t *testing.T) {
 	op := driver.Operation{Status: driver.Unknown, Standing: 1, CallBy: time.Unix(1, 0), OwnedSince: time.Unix(2, 0)}
-	if got := recoveryDelayAfter(op, rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: maxPause}); got < maxPause {
+	outcome := rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: maxThrottle}
+	if got := recoveryDelayAfter(op, outcome); got < maxThrottle {
 		t.Errorf("recovery waits for %v", got)
 	}
 }
 
-func TestUnspecifiedPauseDoublesUntilACallEnds(t *testing.T) { // [G6]
-	var p kindPause
+func TestUnspecifiedThrottleDoublesUntilACallEnds(t *testing.T) { // [G6]
+	var p throttle
 	now := time.Unix(1<<30, 0)
 	for _, want := range []time.Duration{1, 2, 4, 8, 16, 32, 64, 64, 1, 2} {
 		if want == 1 {
 			p.observe(rules.Outcome{Type: rules.OutcomeSucceeded}, now)
 		}
 		for range 3 { // concurrent calls
-			p.observe(rules.Outcome{PausesKind: true, BacksOff: true, RetryAfter: time.Second}, now)
+			p.observe(rules.Outcome{ThrottlesKind: true, BacksOff: true, RetryAfter: time.Second}, now)
 		}
 		if got := p.reserve(now, false); got != want*time.Second {
-			t.Errorf("the pause is %v, want %v", got, want*time.Second)
+			t.Errorf("the wait is %v, want %v", got, want*time.Second)
 		}
 		now = p.until
 	}
