@@ -135,14 +135,6 @@ func TestHeldActionsWaitSilentlyUntilTheirWindowEnds(t *testing.T) { // [G9]
 	})
 }
 
-func TestHoldLeavesAPermitAlone(t *testing.T) { // [G9]
-	now := time.Now()
-	op := driver.Operation{Status: driver.Admitted, Standing: 1, CallBy: now.Add(time.Hour)}
-	if change := rules.Hold(op, time.Minute, now); change.Write {
-		t.Errorf("a hold changes an operation whose call may be in flight: %+v", change.Next)
-	}
-}
-
 func TestPauseAfterIsValidated(t *testing.T) {
 	scenario(t, func(w *fixture) {
 		for want, kind := range map[string]timings.Kind{

@@ -33,7 +33,10 @@ func TestCallStateTellsACallsAnswerFromOtherOutcomes(t *testing.T) { // [G9]
 		r.now = r.now.Add(time.Minute)
 		return r.apply(rules.Resolve(r.Operation, rules.Resolution{Outcome: succeeded, By: "olga"}, r.now))
 	}
-	hold := func(r *row) error { return r.apply(rules.Hold(r.Operation, time.Second, r.now), nil) }
+	hold := func(r *row) error {
+		in := rules.Inputs{HoldDelay: time.Second, BreakerHolds: func() bool { return true }}
+		return r.apply(rules.HoldAdmitted(r.Operation, rules.OwnerOf(r.Operation), in, r.now), nil)
+	}
 
 	for want, histories := range map[rules.CallState][][]report{
 		rules.CallInProgress: {{}, {permit}},

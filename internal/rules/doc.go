@@ -5,7 +5,8 @@
 // time run under the store's lock, through driver.Decision, and return the driver.Change to write.
 //
 // Start with terms.go ([FailedTerm]), then read owner.go ([Permit]), outcome.go ([Report]), and recovery.go
-// ([FirstStep]).
+// ([FirstStep]). transition.go lists the states of an open operation, and combines those rules into the decisions that
+// the engine applies.
 //
 // # Terms
 //

@@ -12,11 +12,19 @@ import (
 func TestHoldIsNotRecordedAsAnAttempt(t *testing.T) { // [G9, M12]
 	now := time.Unix(1000, 0)
 	op := driver.Operation{Status: driver.Admitted, CallBy: now.Add(time.Hour)}
-	held := Hold(op, time.Minute, now).Next
+	held := hold(op, Inputs{HoldDelay: time.Minute}, now).Next
 	if entry := replaceOwner(held, time.Minute, "recovery", held.RecoverAt).Entries[0]; entry.Reason != "" {
 		t.Errorf("the takeover has the reason %q", entry.Reason)
 	}
 	if reason := NeverStarted(held.Reason); !strings.Contains(reason, "held") || strings.Contains(reason, "attempt") {
 		t.Errorf("the failure has the reason %q", reason)
+	}
+}
+
+func TestHoldLeavesAPermitAlone(t *testing.T) { // [G9]
+	now := time.Unix(1000, 0)
+	op := driver.Operation{Status: driver.Admitted, Standing: 1, CallBy: now.Add(time.Hour)}
+	if change := hold(op, Inputs{HoldDelay: time.Minute}, now); change.Write {
+		t.Errorf("a hold changes an operation whose call may be in flight: %+v", change.Next)
 	}
 }
