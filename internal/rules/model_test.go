@@ -9,12 +9,14 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // This file is a model checker for the rules: one operation, three owners, one provider, and every order of events. A
 // process can stop permanently at any point, and any report can arrive late or twice. The provider must never perform
 // the action twice, and the record must never be wrong about it. Nor may a permit be outstanding that no owner has used
-// or still holds, because that would cause a needless escalation.
+// or still holds, because that would cause a needless escalation. An operator can pause and resume the kind at any
+// point.
 
 type permitFunc = func(driver.Operation, rules.Owner, time.Duration, time.Time) (driver.Change, error)
 
@@ -25,6 +27,8 @@ type ruleSet struct {
 	report  func(driver.Operation, rules.Owner, rules.Outcome, time.Duration, time.Time) (driver.Change, error)
 	resolve func(driver.Operation, rules.Resolution, time.Time) (driver.Change, error)
 
+	takeOver func(driver.Operation, rules.Takeover, rules.Inputs, time.Time) driver.Change
+
 	callsAfterNotSent     bool // an owner can use its permit while its report is in flight
 	permitsAddedByRestore int  // what a restore adds to the outstanding permits
 	lostIsNotSent         bool // an owner treats a call without a clear response as "not sent"
@@ -32,13 +36,40 @@ type ruleSet struct {
 	// pending lets the provider return its ID for a call. To keep the number of states low, there are then no backups
 	// and no confirmations, which never write a reason.
 	pending bool
+	// holds lets an operator pause the kind, and its circuit breaker hold the operation. There are then no backups.
+	holds bool
 }
 
 func correctRules() ruleSet {
 	return ruleSet{
-		permit: rules.Permit, confirm: rules.Confirm, report: rules.Report, resolve: rules.Resolve,
+		permit: permit, confirm: confirm, report: reportOrHold, resolve: rules.Resolve, takeOver: rules.TakeOverOrHold,
 		permitsAddedByRestore: driver.ManyStanding,
 	}
+}
+
+func modelInputs(retryWindow time.Duration) rules.Inputs {
+	return rules.Inputs{
+		Timings:     &timings.Timings{RecoveryLease: 2 * time.Hour, CallWindow: time.Hour},
+		RetryWindow: retryWindow,
+		HoldDelay:   time.Second,
+	}
+}
+
+// permit is the transition for a worker that starts its task.
+func permit(op driver.Operation, by rules.Owner, retryWindow time.Duration, now time.Time) (driver.Change, error) {
+	request := rules.PermitRequest{Owner: by, FailsAfterWindow: true}
+	return rules.PermitOrRelease(op, request, modelInputs(retryWindow), now)
+}
+
+// confirm is the transition for an owner in the gate.
+func confirm(op driver.Operation, by rules.Owner, retryWindow time.Duration, now time.Time) (driver.Change, error) {
+	return rules.PermitOrRelease(op, rules.PermitRequest{Owner: by, Idempotent: true}, modelInputs(retryWindow), now)
+}
+
+func reportOrHold(
+	op driver.Operation, by rules.Owner, out rules.Outcome, delay time.Duration, now time.Time,
+) (driver.Change, error) {
+	return rules.ReportOrHold(op, rules.OwnerReport{Owner: by, Outcome: out, Delay: delay}, modelInputs(0), now)
 }
 
 // providers has the retry windows of a provider without idempotency support, and of one that deduplicates all but
@@ -57,6 +88,7 @@ type record struct {
 	permits     int16
 	lease       bool // somebody owns the operation now
 	hasID       bool // the reason has the provider's ID
+	held        bool // the reason shows an operator's hold
 }
 
 // Where a call is.
@@ -81,9 +113,11 @@ type state struct {
 	row, backup     record
 	owners          [3]owner
 	effects         uint8
-	saved, restored bool // a backup was made, and restored
-	windowClosed    bool // the call window has ended
-	idReported      bool // a report with the provider's ID has reached the store
+	saved, restored bool   // a backup was made, and restored
+	windowClosed    bool   // the call window has ended
+	idReported      bool   // a report with the provider's ID has reached the store
+	paused          bool   // an operator has paused the kind
+	wrongWrite      string // the guarantee that the latest write has broken, if any
 }
 
 // leaseStart returns when an owner's ownership begins. No two begin together.
@@ -104,7 +138,10 @@ func (s state) operation() driver.Operation {
 	o := driver.Operation{
 		Status: s.row.status, Fence: uint64(s.row.fence), OwnedSince: leaseStart(int(s.row.ownerIndex)),
 		Standing: int(s.row.permits), Permitted: uint64(s.row.permitFence),
-		CreatedAt: now, LeaseUntil: now, RecoverAt: now, CallBy: now,
+		CreatedAt: now, LeaseUntil: now, RecoverAt: now, CallBy: now, Paused: s.paused,
+	}
+	if s.row.held {
+		o.Reason = rules.PausedReason
 	}
 	if s.row.hasID {
 		o.Reason = rules.WithProviderID("pending", "re_1")
@@ -121,16 +158,39 @@ func (s state) operation() driver.Operation {
 // apply writes what a rule decided, and reports whether it agreed.
 func (s *state) apply(c driver.Change, err error) bool {
 	if o := c.Next; c.Write {
+		s.wrongWrite = s.checkWrite(o)
 		s.row = record{
-			o.Status, uint8(o.Fence), uint8(o.OwnedSince.Sub(startTime) / time.Hour), uint8(o.Permitted),
-			int16(min(o.Standing, driver.ManyStanding)), o.LeaseUntil.After(s.now()), rules.ProviderID(o.Reason) != "",
+			status:      o.Status,
+			fence:       uint8(o.Fence),
+			ownerIndex:  uint8(o.OwnedSince.Sub(startTime) / time.Hour),
+			permitFence: uint8(o.Permitted),
+			permits:     int16(min(o.Standing, driver.ManyStanding)),
+			lease:       o.LeaseUntil.After(s.now()),
+			hasID:       rules.ProviderID(o.Reason) != "",
+			held:        rules.IsHeldByOperator(o),
 		}
 	}
 	return err == nil
 }
 
+// checkWrite returns the guarantee of a pause that writing next would break, or "".
+func (s state) checkWrite(next driver.Operation) string {
+	isUnsent := rules.NeverCalled(next) && !s.windowClosed
+	switch {
+	case s.paused && next.Standing > int(s.row.permits): // [H1]
+		return "a permit is granted during a pause"
+	case s.windowClosed && next.CallBy.After(s.now()): // [H2]
+		return "an ended call window reopens"
+	case s.paused && isUnsent && next.CallBy.Sub(s.now()) < timings.PausedCallWindow: // [H2]
+		return "an unsent operation isn't held during a pause"
+	}
+	return ""
+}
+
 func (s state) violation() string {
 	switch {
+	case s.wrongWrite != "":
+		return s.wrongWrite
 	case s.effects > 1:
 		return "the action happened twice"
 	case s.effects > 0 && s.row.status == driver.Failed:
@@ -165,7 +225,7 @@ func (s state) events(r ruleSet, p time.Duration, add addEventFunc) {
 	if s.row.lease {
 		add(0, "the lease expires", func(s *state) { s.row.lease = false })
 	}
-	if !s.saved && s.row.fence == 1 && !r.pending { // a later backup only knows more
+	if !s.saved && s.row.fence == 1 && !r.pending && !r.holds { // a later backup only knows more
 		add(0, "a backup is made", func(s *state) { s.backup, s.saved = s.row, true })
 	}
 	if s.saved && !s.restored {
@@ -192,26 +252,44 @@ func (s state) events(r ruleSet, p time.Duration, add addEventFunc) {
 				rules.Observation{Outcome: rules.Outcome{Type: rules.OutcomeSucceeded}}, false, s.now()), nil)
 		})
 	}
+	if r.holds {
+		s.addHoldEvents(p, add)
+	}
 	for i := range s.owners {
 		if s.owners[i].fence > 0 {
 			s.addOwnerEvents(i, r, p, add)
 			s.addCallEvents(i, r, p, add)
 		} else if s.owners[i-1].fence > 0 {
-			add(i+1, "takes over", func(s *state) {
-				c, _ := rules.TakeOver(s.operation(), 2*time.Hour, "recovery", leaseStart(i))
-				if c.Write {
+			add(i+1, "tries to take over", func(s *state) {
+				s.row.lease = false // it has expired by leaseStart(i)
+				c := r.takeOver(s.operation(), rules.Takeover{}, modelInputs(p), leaseStart(i))
+				if rules.IsOwned(c.Next) {
 					s.owners[i] = owner{fence: uint8(c.Next.Fence), noPriorCall: c.Next.Standing == 0}
-					s.apply(c, nil)
 				}
+				s.apply(c, nil)
 			})
 		}
 	}
 }
 
+// addHoldEvents adds an operator's pause and resume, and the first owner's hold, which can arrive at any time.
+func (s state) addHoldEvents(p time.Duration, add addEventFunc) {
+	if s.paused {
+		add(0, "an operator resumes the kind", func(s *state) { s.paused = false })
+	} else {
+		add(0, "an operator pauses the kind", func(s *state) { s.paused = true })
+	}
+	add(1, "has its hold arrive, while the circuit breaker is open", func(s *state) {
+		in := modelInputs(p)
+		in.BreakerHolds = func() bool { return true }
+		s.apply(rules.HoldAdmitted(s.operation(), s.owner(0), in, s.now()), nil)
+	})
+}
+
 // addOwnerEvents adds what a process can do as an owner, or before it detects that it has been replaced.
 func (s state) addOwnerEvents(i int, r ruleSet, p time.Duration, add addEventFunc) {
 	o, by := s.owners[i], s.owner(i)
-	report := func(s *state, out rules.OutcomeType) {
+	sendReport := func(s *state, out rules.OutcomeType) {
 		s.apply(r.report(s.operation(), by, rules.Outcome{Type: out}, 0, s.now()))
 	}
 	// requestPermit applies a permit request. If delivered is false, its response is lost or too late.
@@ -221,7 +299,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p time.Duration, add addEventFun
 		case s.apply(c, err):
 			s.owners[i].holds, s.owners[i].permitted = true, delivered
 		case driver.ReasonOf(err) == rules.ReasonCallWindow && o.noPriorCall && delivered: // [E5]
-			report(s, rules.OutcomeFailed)
+			sendReport(s, rules.OutcomeFailed)
 			s.owners[i].permitted = false
 		}
 	}
@@ -229,7 +307,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p time.Duration, add addEventFun
 		if op := s.operation(); by.Owns(op) && op.Status.Open() && op.Permitted != 0 { // "unknown" marks it as used
 			s.owners[i].holds = false
 		}
-		report(s, rules.OutcomeNotSent)
+		sendReport(s, rules.OutcomeNotSent)
 	}
 	uncalled := o.calls[0] == none
 	if !o.holds && !o.confirmed && !o.notSent && (uncalled || i == 0 && o.calls[1] == none) {
@@ -257,7 +335,7 @@ func (s state) addOwnerEvents(i int, r ruleSet, p time.Duration, add addEventFun
 	if o.notSent {
 		add(i+1, `has its report "not sent" arrive`, notSent)
 	}
-	add(i+1, `reports "unknown"`, func(s *state) { report(s, rules.OutcomeUnknown) })
+	add(i+1, `reports "unknown"`, func(s *state) { sendReport(s, rules.OutcomeUnknown) })
 	if p == 0 {
 		add(i+1, "leaves it to a person", func(s *state) { s.apply(rules.Escalate(s.operation(), by, "", s.now())) })
 	}
@@ -362,11 +440,12 @@ func checkModel(r ruleSet, p time.Duration) (trace []string, reached map[driver.
 
 func TestRulesHoldInEveryOrder(t *testing.T) {
 	for _, p := range providers {
-		for _, pending := range []bool{false, true} {
-			t.Run(fmt.Sprintf("promise=%v,pending=%v", p > 0, pending), func(t *testing.T) {
+		for _, variant := range []string{"backups", "pending", "holds"} {
+			t.Run(fmt.Sprintf("promise=%v,%s", p > 0, variant), func(t *testing.T) {
 				t.Parallel()
 				r := correctRules()
-				r.pending = pending
+				r.pending = variant == "pending"
+				r.holds = variant == "holds"
 				trace, reached := checkModel(r, p)
 				if trace != nil {
 					t.Fatal(strings.Join(trace, "\n"))
