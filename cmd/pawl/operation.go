@@ -154,7 +154,7 @@ type resolveCommand struct {
 	Outcome     string `arg:"" enum:"succeeded,failed" help:"The outcome that you verified: succeeded or failed."`
 	Reason      string `required:"" help:"How you verified the outcome, such as \"invoice 1187 exists\"."`
 	Result      string `help:"The result of a successful action, such as the credit's ID."`
-	MayStillRun bool   `help:"With failed, accept the risk that a paused process can still perform the action, no matter how long you've waited."`
+	MayStillRun bool   `help:"With failed, accept the risk that a suspended process can still perform the action, no matter how long you've waited."`
 }
 
 // Run records the outcome that the operator has verified, and prints the operation.

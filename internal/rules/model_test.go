@@ -55,21 +55,31 @@ func modelInputs(retryWindow time.Duration) rules.Inputs {
 	}
 }
 
-// permit is the transition for a worker that starts its task.
+func inputsWithOpenBreaker(retryWindow time.Duration) rules.Inputs {
+	in := modelInputs(retryWindow)
+	in.BreakerHolds = func() bool { return true }
+	return in
+}
+
+// isWorker reports whether an owner runs outside the gate. In the model, each owner after the first does.
+func isWorker(by rules.Owner) bool { return by.Fence > 1 }
+
+// permit is the transition for an owner that starts a task.
 func permit(op driver.Operation, by rules.Owner, retryWindow time.Duration, now time.Time) (driver.Change, error) {
 	request := rules.PermitRequest{Owner: by, FailsAfterWindow: true}
 	return rules.PermitOrRelease(op, request, modelInputs(retryWindow), now)
 }
 
-// confirm is the transition for an owner in the gate.
 func confirm(op driver.Operation, by rules.Owner, retryWindow time.Duration, now time.Time) (driver.Change, error) {
-	return rules.PermitOrRelease(op, rules.PermitRequest{Owner: by, Idempotent: true}, modelInputs(retryWindow), now)
+	request := rules.PermitRequest{Owner: by, Idempotent: true, FailsAfterWindow: isWorker(by)}
+	return rules.PermitOrRelease(op, request, modelInputs(retryWindow), now)
 }
 
 func reportOrHold(
 	op driver.Operation, by rules.Owner, out rules.Outcome, delay time.Duration, now time.Time,
 ) (driver.Change, error) {
-	return rules.ReportOrHold(op, rules.OwnerReport{Owner: by, Outcome: out, Delay: delay}, modelInputs(0), now)
+	r := rules.OwnerReport{Owner: by, Outcome: out, Delay: delay, OfTask: isWorker(by)}
+	return rules.ReportOrHold(op, r, modelInputs(0), now)
 }
 
 // providers has the retry windows of a provider without idempotency support, and of one that deduplicates all but
@@ -260,19 +270,31 @@ func (s state) events(r ruleSet, p time.Duration, add addEventFunc) {
 			s.addOwnerEvents(i, r, p, add)
 			s.addCallEvents(i, r, p, add)
 		} else if s.owners[i-1].fence > 0 {
-			add(i+1, "tries to take over", func(s *state) {
-				s.row.lease = false // it has expired by leaseStart(i)
-				c := r.takeOver(s.operation(), rules.Takeover{}, modelInputs(p), leaseStart(i))
-				if rules.IsOwned(c.Next) {
-					s.owners[i] = owner{fence: uint8(c.Next.Fence), noPriorCall: c.Next.Standing == 0}
-				}
-				s.apply(c, nil)
-			})
+			s.addTakeoverEvents(i, r, p, add)
 		}
 	}
 }
 
-// addHoldEvents adds an operator's pause and resume, and the first owner's hold, which can arrive at any time.
+// addTakeoverEvents adds a process's attempts to become owner number i.
+func (s state) addTakeoverEvents(i int, r ruleSet, p time.Duration, add addEventFunc) {
+	addAttempt := func(event string, t rules.Takeover, in rules.Inputs) {
+		add(i+1, event, func(s *state) {
+			s.row.lease = false // it has expired by leaseStart(i)
+			c := r.takeOver(s.operation(), t, in, leaseStart(i))
+			if rules.IsOwned(c.Next) {
+				s.owners[i] = owner{fence: uint8(c.Next.Fence), noPriorCall: c.Next.Standing == 0}
+			}
+			s.apply(c, nil)
+		})
+	}
+	addAttempt("tries to take over", rules.Takeover{}, modelInputs(p))
+	if r.holds {
+		addAttempt("retries its HTTP request", rules.Takeover{OnlyIfUnsent: true, IgnoresBackoff: true}, modelInputs(p))
+		addAttempt("tries to take over, while its breaker is open", rules.Takeover{}, inputsWithOpenBreaker(p))
+	}
+}
+
+// addHoldEvents adds an operator's pause and resume, and the writes that can hold the operation without a takeover.
 func (s state) addHoldEvents(p time.Duration, add addEventFunc) {
 	if s.paused {
 		add(0, "an operator resumes the kind", func(s *state) { s.paused = false })
@@ -280,9 +302,12 @@ func (s state) addHoldEvents(p time.Duration, add addEventFunc) {
 		add(0, "an operator pauses the kind", func(s *state) { s.paused = true })
 	}
 	add(1, "has its hold arrive, while the circuit breaker is open", func(s *state) {
-		in := modelInputs(p)
-		in.BreakerHolds = func() bool { return true }
-		s.apply(rules.HoldAdmitted(s.operation(), s.owner(0), in, s.now()), nil)
+		s.apply(rules.HoldAdmitted(s.operation(), s.owner(0), inputsWithOpenBreaker(p), s.now()), nil)
+	})
+	add(0, "recovery finds it as an HTTP request", func(s *state) {
+		op := s.operation()
+		op.Intent = driver.Intent{Kind: rules.KindHTTPRequest, Details: `{"fingerprint":"a"}`}
+		s.apply(rules.RecoverUnsent(op, modelInputs(p), s.now()), nil)
 	})
 }
 

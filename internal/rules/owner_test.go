@@ -35,7 +35,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 	takeOver := func(after time.Duration, status driver.Status, backoff time.Duration) string {
 		o := owned
 		o.Status, o.RecoverAt = status, o.RecoverAt.Add(backoff)
-		if c, _ := rules.TakeOver(o, time.Minute, "recovery", startTime.Add(after)); c.Write {
+		if rules.TakeOverOrHold(o, rules.Takeover{}, modelInputs(0), startTime.Add(after)).Write {
 			return ""
 		}
 		return "skipped"

@@ -15,9 +15,9 @@ import (
 //	owned      RecoverAt equals LeaseUntil: the owner hasn't reported yet. The lease can have expired. See IsOwned.
 //	calling    It is owned, Standing is positive, and Permitted equals Fence. See Owner.IsCalling.
 //	unsent     Standing is zero, so no call can have taken effect. It can be owned. See NeverCalled.
-//	held       It is unsent, and Reason begins with HeldReason or PausedReason. See IsHeld.
+//	held       It is unsent, and Reason begins with HeldReason or PausedReason. It can be owned too. See IsHeld.
 //	uncertain  Standing counts a permit besides that of a calling owner. See Owner.followsEarlierCall.
-//	pending    It is uncertain, and Reason shows that the provider has accepted the action. See AwaitsProvider.
+//	pending    Reason shows that the provider has accepted the action. See AwaitsProvider.
 //
 // In any of them, it is also stalled if RecoverAt is long past. See IsStalled.
 
@@ -32,7 +32,8 @@ type Inputs struct {
 	BreakerHolds func() bool
 }
 
-// MustHold reports whether op must wait, because an operator has paused its kind [H2], or its breaker is open [G9].
+// MustHold reports whether op must wait, because an operator has paused its kind [H2], or its breaker holds it [G9].
+// The breaker can make op its probe instead, so the caller must then run op.
 func MustHold(op driver.Operation, in Inputs, now time.Time) bool {
 	return CanHold(op, now) && (op.Paused || in.BreakerHolds != nil && in.BreakerHolds())
 }
@@ -55,8 +56,8 @@ type Takeover struct {
 	IgnoresBackoff bool
 }
 
-// TakeOverOrHold is like [TakeOver], but holds an operation that must wait. [IsOwned] tells the two results apart.
-// After a resume, a held operation is due at once.
+// TakeOverOrHold gives op a new owner, with a new lease and fencing token, or holds op if it must wait. [IsOwned] tells
+// the two results apart. It changes nothing unless op is due, as a held operation is at once after a resume.
 func TakeOverOrHold(op driver.Operation, t Takeover, in Inputs, now time.Time) driver.Change {
 	op = afterResume(op, in, now)
 	isDue := IsDue(op, now) || t.IgnoresBackoff && canTakeOver(op, now)
