@@ -16,7 +16,8 @@
 //   - The owner is the process that holds the operation's lease. A fencing token (Fence) identifies it.
 //   - A call permit is a durable record that the owner may have called the provider, which is the external system that
 //     performs the action. Standing counts the outstanding permits.
-//   - The call window is the period after admission in which a provider call may start. It ends at CallBy.
+//   - The call window is the period after admission in which a provider call may start. It ends at CallBy, which a hold
+//     can move.
 //   - An observation is an outcome from a source other than the owner's call, such as a webhook or a lookup.
 //
 // IDs such as [G3] refer to docs/internals/contract.md.

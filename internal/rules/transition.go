@@ -67,7 +67,8 @@ func TakeOverOrHold(op driver.Operation, t Takeover, in Inputs, now time.Time) d
 	if MustHold(op, in, now) {
 		return hold(op, in, now)
 	}
-	return replaceOwner(op, in.Timings.RecoveryLease, t.Source, now)
+	change := replaceOwner(op, in.Timings.RecoveryLease, t.Source, now)
+	return restartWindow(op, change, in, now) // the previous owner can have crashed during its call
 }
 
 // A PermitRequest is an owner's request for a call permit.
@@ -122,7 +123,7 @@ func ReportOrHold(op driver.Operation, r OwnerReport, in Inputs, now time.Time) 
 	if change.Next.Paused && CanHold(change.Next, now) && r.Outcome.RetryAfter == 0 {
 		change.Next = hold(change.Next, in, now).Next
 	}
-	return change, nil
+	return restartWindow(op, change, in, now), nil
 }
 
 // RecoverUnsent returns the change for an HTTP request that is due for recovery, but whose client hasn't retried. After
