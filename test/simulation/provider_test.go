@@ -27,8 +27,9 @@ type providerTraits struct {
 	webhooks       bool
 	pending        bool // some payments complete only after the response
 	outages        bool
-	notSentPercent int // how many calls get "try later"
-	pauseAfter     int // the kind's setting
+	notSentPercent int           // how many calls get "try later"
+	callInterval   time.Duration // its rate limit accepts one call in this time, also after the faults
+	pauseAfter     int           // the kind's setting
 }
 
 const (
@@ -46,6 +47,7 @@ func chooseProviderTraits(r *random) providerTraits {
 		pending:        r.chance(30),
 		outages:        r.chance(40),
 		notSentPercent: pick(r, 0, 10, 50),
+		callInterval:   pick(r, 0, 0, 0, 30*time.Second),
 		pauseAfter:     pick(r, 0, 0, 0, 1, 2),
 	}
 }
@@ -110,7 +112,7 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 	}
 	w.logf(o.name, "%s calls the provider", p.name)
 	w.withLock(func() { w.checkCallStart(ctx, o, o.permits[p], details) })
-	if w.providerDown.isActive() || w.faultChance(w.scenario.provider.notSentPercent) {
+	if w.providerDown.isActive() || w.faultChance(w.scenario.provider.notSentPercent) || !w.passRateLimit() {
 		w.logf(o.name, "the provider responds with \"try later\"")
 		w.withLock(func() { o.sentCalls-- })
 		return rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: pick(w.rng, 0, 0, 20*time.Second)}, nil
@@ -130,6 +132,15 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 		w.withLock(func() { o.sawSuccess = p })
 	}
 	return outcome, nil
+}
+
+// passRateLimit reports whether the provider's rate limit accepts a call now, and counts it if so.
+func (w *simulation) passRateLimit() bool {
+	if w.rateLimited.isActive() {
+		return false
+	}
+	w.rateLimited.extend(w.scenario.provider.callInterval)
+	return true
 }
 
 func (w *simulation) chooseProviderFault() callFault {
