@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { type Call, Done, Refused } from "pawl-client";
+import { type Call, Done, NotSent, Refused } from "pawl-client";
 import { createRefund, refundOutcome } from "./refunds.js";
 
 const { signal } = new AbortController();
@@ -28,4 +28,9 @@ test("sends the idempotency key", async (t) => {
 test("reports a decline", async (t) => {
   await mockBilling(t, 402);
   await assert.rejects(createRefund(call, details), Refused);
+});
+
+test("reports a rate limit as not sent", async (t) => {
+  await mockBilling(t, 429);
+  await assert.rejects(createRefund(call, details), NotSent);
 });

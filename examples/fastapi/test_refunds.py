@@ -2,7 +2,7 @@ from unittest import IsolatedAsyncioTestCase
 from unittest.mock import patch
 
 import httpx
-from pawl_client import Call, Done, Refused
+from pawl_client import Call, Done, NotSent, Refused
 
 from refunds import billing, create_refund, refund_outcome
 
@@ -19,4 +19,8 @@ class CreateRefundTest(IsolatedAsyncioTestCase):
 
     async def test_reports_a_decline(self) -> None:
         with patch.object(billing, "post", return_value=httpx.Response(402)), self.assertRaises(Refused):
+            await create_refund(call, "17", "40.00", "USD")
+
+    async def test_reports_a_rate_limit_as_not_sent(self) -> None:
+        with patch.object(billing, "post", return_value=httpx.Response(429)), self.assertRaises(NotSent):
             await create_refund(call, "17", "40.00", "USD")

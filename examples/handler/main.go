@@ -44,9 +44,12 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if errors.Is(err, payments.ErrDeclined) {
 		return pawl.Failed("declined"), nil
 	}
-	// This error describes only one request, so it needs a client that never retries.
+	// The next two errors describe only one request, so they need a client that never retries.
 	if errors.Is(err, idempotency.ErrNotSent) {
 		return pawl.NotSent("no connection"), nil
+	}
+	if errors.Is(err, payments.ErrRateLimited) { // only if the provider documents it as not processed
+		return pawl.NotSent("rate limit"), nil
 	}
 	if err != nil {
 		return pawl.Outcome{}, err

@@ -80,6 +80,17 @@ func runSuite(t *testing.T, firstStatus, laterStatus string) {
 	})
 }
 
+func TestRateLimitLeavesTheRefundUnsent(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusTooManyRequests)
+	}))
+	t.Cleanup(server.Close)
+	op, err := run(t.Context(), server.URL, Refund{Order: "17", Amount: "25.00"})
+	if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusAdmitted {
+		t.Errorf("got %+v, %v", op, err)
+	}
+}
+
 func TestRunRefundsOnlyValidOrders(t *testing.T) {
 	_, url := newProvider(t, "succeeded", "succeeded")
 	_, err := run(t.Context(), url, Refund{Amount: "25.00"})
