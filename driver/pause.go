@@ -8,7 +8,8 @@ import "context"
 //   - Admit, Change, TakeOver, and PerformTx set [Operation.Paused] if the operation's kind is paused. A call that
 //     starts after Pause or Resume has returned must see that change, in every instance.
 //   - Admit inserts an operation of a paused kind without a call permit, even if [NewOperation.Permission] is true.
-//   - Change and TakeOver also save [Operation.CallBy].
+//   - Change and TakeOver also save [Operation.CallBy], earlier or later, with any status, and whether or not the kind
+//     is paused.
 //
 // While any kind is paused, the store must reject the calls of all versions that would ignore the pause.
 type Pauser interface {

@@ -164,6 +164,7 @@ var mutants = []mutant{
 	{"pause: a decision doesn't see it", "o.Paused = slices.Contains(s.paused, o.Intent.Kind)", "_ = slices.Contains(s.paused, o.Intent.Kind)", "a decision sees"},
 	{"pause: is stored in the row", "o.Paused = false", "", "a decision sees"},
 	{"pause: a resume ends all pauses", "slices.Delete(s.paused, i, i+1)", "slices.Delete(s.paused, 0, max(i, len(s.paused)))", "paused kinds are listed"},
+	{"pause: an outcome doesn't move the call window", "r.operation = cloneOperation(c.Next)", "if c.Next.Status.Settled() { c.Next.CallBy = o.CallBy }; r.operation = cloneOperation(c.Next)", "a decision moves"},
 	{"pause: no entry", "s.appendAuditEntry(auditlog.PauseEntry(ctx, kind, reason), now)", "_ = now", "a pause and a resume"},
 
 	{"a closed store says that nothing was admitted", "Class: class, Reason: rules.ReasonClosed", "Class: driver.ErrRefused, Reason: rules.ReasonClosed", "a closed store"},

@@ -131,6 +131,17 @@ func checkCallWindowIsSaved(f *fixture) { // [H2]
 		})
 	f.must(err)
 	f.wantEqual("CallBy after TakeOver", f.findOperation(op.ID).CallBy, earlier)
+
+	// The report of a formerly held action's first call restarts the window, whatever the outcome.
+	for _, outcome := range []rules.OutcomeType{rules.OutcomeUnknown, rules.OutcomeSucceeded, rules.OutcomeFailed} {
+		op := f.admit(f.keyedOp(outcome.String()))
+		restarted := op.CallBy.Add(-time.Second)
+		f.must(f.storeA.Change(f.Context(), op.ID, func(op driver.Operation, now time.Time) (driver.Change, error) {
+			op.CallBy = restarted
+			return rules.Report(op, rules.OwnerOf(op), rules.Outcome{Type: outcome}.Sanitize(), time.Minute, now)
+		}))
+		f.wantEqual("CallBy after the report "+outcome.String(), f.findOperation(op.ID).CallBy, restarted)
+	}
 }
 
 func checkPausedKindsAreListed(f *fixture) {

@@ -305,7 +305,7 @@ func TestBacklogOfHoldsDoesntHideOtherKinds(t *testing.T) { // [G4]
 	scenario(t, func(f *fixture) {
 		w := f.serveTasks(timings.Kind{})
 		w.pauseCredits()
-		for i := range 50 {
+		for i := range 500 { // holding all of them would outlast the timeout of the takeover
 			w.admit(fmt.Sprint(i), "")
 		}
 		_, _, err := w.gate.AdmitTask(w.Context(), core.Request{

@@ -200,7 +200,8 @@ func TestDeadlinesCountFromAHeldActionsFirstCall(t *testing.T) { // [H2, G5, G9]
 				waited := time.Duration(escalatedAfter.Load())
 				isOnTime := waited >= earliest && waited <= earliest+6*time.Minute // one more backoff
 				if earliest == 0 && (waited > 0 || w.row(id).Status != driver.Succeeded) || !isOnTime {
-					w.Errorf("%s, %s: the action is %v, and was escalated after %v", name, lookups, w.row(id).Status, waited)
+					w.Errorf("%s, %s: the action is %v, and was escalated after %v",
+						name, lookups, w.row(id).Status, waited)
 				}
 			})
 		}

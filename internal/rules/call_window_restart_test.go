@@ -60,7 +60,8 @@ func TestOnlyAHeldActionsFirstCallRestartsItsWindow(t *testing.T) { // [H2, H3, 
 		"the window has ended":  {change: func(c *firstCall) { c.now = c.op.CallBy }},
 		"the call was reported": {change: func(c *firstCall) { c.op.RecoverAt = c.now }},
 		"a former owner's failure": {change: func(c *firstCall) {
-			c.report = rules.OwnerReport{Owner: rules.Owner{Fence: 1}, Outcome: rules.Outcome{Type: rules.OutcomeFailed}}
+			c.report.Owner.Fence = 1
+			c.report.Outcome.Type = rules.OutcomeFailed
 		}},
 		"a circuit breaker and deduplication": {change: func(c *firstCall) {
 			c.withBreaker()

@@ -102,9 +102,13 @@ func (v versions) testPause(t *testing.T) {
 			t.Run(string(engine), func(t *testing.T) { test(v.newPauseFixture(t, engine.NewURL(t))) })
 		})
 	}
-	t.Run("key retention", func(t *testing.T) {
-		v.newPauseFixture(t, enginetest.SQLite.NewURL(t)).testRetriesAfterRollback()
-	})
+	for name, reported := range map[string]string{"held": "", "rate-limited": "not_sent", "uncertain": "unknown"} {
+		running.Go(func() {
+			t.Run("rollback while "+name, func(t *testing.T) {
+				v.newPauseFixture(t, enginetest.SQLite.NewURL(t)).testRetriesAfterRollback(reported)
+			})
+		})
+	}
 }
 
 // testLockOut checks that the older server sends nothing during a pause, and continues afterward.
@@ -163,30 +167,42 @@ func (f pauseFixture) testSharedPause() { // [H1, H2]
 	f.pawl(f.released, "check")
 }
 
-// testRetriesAfterRollback has the older server permit a formerly held action's first call, whose outcome stays
-// unknown. Once the provider can have forgotten its key, the server must permit no other.
-func (f pauseFixture) testRetriesAfterRollback() { // [H3, E5]
+// testRetriesAfterRollback rolls back in the middle of a drain. Unless reported is empty, the newer server has
+// permitted a held action's first call, which has ended with that outcome. The older server must permit a call of an
+// unsent action. Once the provider can have forgotten the key of a call that may have arrived, it must permit no other.
+func (f pauseFixture) testRetriesAfterRollback(reported string) { // [H2, H3, E5]
 	t, newer := f.T, serve(f.T, f.current, f.dir)
 	f.pawl(f.current, "pause", "credit", "--reason", "incident 42")
 	newer.expect(t, http.StatusConflict, "alice", "/v1/tasks", orderRequest("credit", "held"))
-	must.Succeed(t, newer.stop())
 	f.pawl(f.current, "resume", "credit")
-
-	start := func(status int) (path, token string) {
-		var recovered struct{ Tasks []response }
-		await(t, "a worker gets the task", func() bool {
-			r := f.older.expect(t, http.StatusOK, "worker", "/v1/tasks/recover", `{"kinds": ["credit"], "limit": 1}`)
-			recovered = decode[struct{ Tasks []response }](t, r.body)
-			return len(recovered.Tasks) > 0
-		})
-		path, token = "/v1/tasks/"+recovered.Tasks[0].Operation.ID, recovered.Tasks[0].Task.Token
-		f.older.expect(t, status, "worker", path+"/confirm", fmt.Sprintf(`{"token": %q}`, token))
-		return path, token
+	if reported != "" {
+		f.attempt(newer, reported)
 	}
-	path, token := start(http.StatusOK)
+	must.Succeed(t, newer.stop())
+	if reported != "unknown" {
+		f.attempt(f.older, "unknown")
+	}
 	keyExpiry := time.Now().Add(keyRetention)
-	f.older.expect(t, http.StatusOK, "worker", path+"/report",
-		fmt.Sprintf(`{"token": %q, "outcome": {"status": "unknown", "reason": "no response"}}`, token))
 	await(t, "the key has expired", func() bool { return time.Now().After(keyExpiry) })
-	start(http.StatusConflict)
+	f.requestPermit(f.older, http.StatusConflict)
+}
+
+// requestPermit waits until a worker gets the credit's task, and requests a call permit for it.
+func (f pauseFixture) requestPermit(s *server, wantStatus int) (path, token string) {
+	var recovered struct{ Tasks []response }
+	await(f.T, "a worker gets the task", func() bool {
+		r := s.expect(f.T, http.StatusOK, "worker", "/v1/tasks/recover", `{"kinds": ["credit"], "limit": 1}`)
+		recovered = decode[struct{ Tasks []response }](f.T, r.body)
+		return len(recovered.Tasks) > 0
+	})
+	path, token = "/v1/tasks/"+recovered.Tasks[0].Operation.ID, recovered.Tasks[0].Task.Token
+	s.expect(f.T, wantStatus, "worker", path+"/confirm", fmt.Sprintf(`{"token": %q}`, token))
+	return path, token
+}
+
+// attempt plays a worker whose call of the credit ends with an outcome.
+func (f pauseFixture) attempt(s *server, outcome string) {
+	path, token := f.requestPermit(s, http.StatusOK)
+	s.expect(f.T, http.StatusOK, "worker", path+"/report",
+		fmt.Sprintf(`{"token": %q, "outcome": {"status": %q, "reason": "an error"}}`, token, outcome))
 }
