@@ -72,7 +72,7 @@ func TestOnlyALongBacklogBacksOffFurther(t *testing.T) { // [H2]
 	for name, tt := range map[string]struct {
 		kind    timings.Kind
 		isHeld  bool
-		longest time.Duration // after the 15th takeover
+		longest time.Duration // after the 20th takeover
 	}{
 		"held":                      {isHeld: true, longest: 5 * time.Minute},
 		"held, with a short window": {isHeld: true, kind: timings.Kind{Provider: keysFor(time.Hour)}, longest: 3 * time.Minute},
@@ -89,12 +89,12 @@ func TestOnlyALongBacklogBacksOffFurther(t *testing.T) { // [H2]
 				w.report(w.admit("a", ""), notSent)
 			}
 			delay := time.Minute
-			for takeovers := 1; takeovers <= 18; takeovers++ {
+			for takeovers := 1; takeovers <= 20; takeovers++ {
 				task := w.recoverAfter(delay)[0]
 				w.report(task, notSent)
 				delay = w.row(task.Operation.ID.String()).RecoverAt.Sub(w.now())
-				isEager := takeovers <= 15
-				if isEager && delay > 30*time.Second || !isEager && (delay > tt.longest || delay < tt.longest/3) {
+				limit := min(30*time.Second<<max(takeovers-15, 0), tt.longest)
+				if delay > limit || takeovers > 15 && delay < limit/3 {
 					w.Errorf("%s: the backoff after takeover %d is %v", name, takeovers, delay)
 				}
 			}

@@ -35,8 +35,7 @@ func HasExtendedWindow(op driver.Operation, callWindow time.Duration) bool {
 // The circuit breaker's hold leaves no trace, so any takeover counts, unless the kind's calls can be retried. A retry
 // must not start later than the window from admission allows [O5].
 func mayHaveBeenHeld(op driver.Operation, in Inputs) bool {
-	hasOwnWindow := op.CallBy.Sub(op.CreatedAt) == in.Timings.CallWindow
-	breakerMayHaveHeld := in.BreakerHolds != nil && in.RetryWindow == 0 && hasOwnWindow
+	breakerMayHaveHeld := in.BreakerHolds != nil && in.RetryWindow == 0
 	return op.Takeovers > 0 && (HasExtendedWindow(op, in.Timings.CallWindow) || breakerMayHaveHeld)
 }
 

@@ -67,7 +67,7 @@ func TestOnlyAHeldActionsFirstCallRestartsItsWindow(t *testing.T) { // [H2, H3, 
 			c.withBreaker()
 			c.in.RetryWindow = time.Hour
 		}},
-		"a circuit breaker that was added after the admission": {change: func(c *firstCall) {
+		"a circuit breaker, and a window that was raised": {restarts: true, change: func(c *firstCall) {
 			c.withBreaker()
 			c.in.Timings.CallWindow = 24 * time.Hour
 		}},
@@ -76,7 +76,7 @@ func TestOnlyAHeldActionsFirstCallRestartsItsWindow(t *testing.T) { // [H2, H3, 
 		tt.change(&c)
 		want := c.op.CallBy
 		if tt.restarts {
-			want = c.op.OwnedSince.Add(ownWindow)
+			want = c.op.OwnedSince.Add(c.in.Timings.CallWindow)
 		}
 		change, err := rules.ReportOrHold(c.op, c.report, c.in, c.now)
 		if err != nil || !change.Next.CallBy.Equal(want) {
