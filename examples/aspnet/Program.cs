@@ -74,7 +74,7 @@ async Task<TaskOutcome> Perform(PawlTask task)
     request.Headers.Add("Idempotency-Key", task.Operation.Id.ToString());
     var timeLeft = Math.Max(permit.Finish_within_ms - (int)clock.ElapsedMilliseconds, 0);
     using var timeout = new CancellationTokenSource(timeLeft);
-    var credit = await OrNull(async () => await ReadCredit(await billing.SendAsync(request, timeout.Token)));
+    var credit = await OrNull(async () => await ReadCall(await billing.SendAsync(request, timeout.Token)));
     return credit ?? new() { Status = TaskOutcomeStatus.Unknown, Reason = "billing didn't confirm the credit" };
 }
 
@@ -86,6 +86,13 @@ async Task<TaskOutcome> LookUp(PawlTask task)
     var credit = await OrNull(async () => await ReadCredit(await billing.GetAsync(path, timeout.Token)));
     var status = task.Task1.Overdue == true ? TaskOutcomeStatus.Needs_reconciliation : TaskOutcomeStatus.Unknown;
     return credit ?? new() { Status = status, Reason = "billing has no successful credit with this key" };
+}
+
+static async Task<TaskOutcome?> ReadCall(HttpResponseMessage response)
+{
+    if ((int)response.StatusCode == 429) // only if the provider documents it as not processed
+        return new() { Status = TaskOutcomeStatus.Not_sent, Reason = "billing's rate limit was exceeded" };
+    return await ReadCredit(response);
 }
 
 static async Task<TaskOutcome?> ReadCredit(HttpResponseMessage response)
