@@ -15,7 +15,7 @@ CREATE TABLE pawl_meta (
 
 -- A row records one action, or one revoked grant. The primary key is the only unique constraint, so a
 -- second use can't violate any other [A2, A7]. The columns up to call_by never change, except
--- that an erasure empties some, and a hold can move call_by.
+-- that an erasure empties some, and a hold or a cancellation can move call_by.
 CREATE TABLE pawl_operations (
     id                BLOB    NOT NULL PRIMARY KEY CHECK (length(id) = 16),
     issuer            TEXT    NOT NULL,

@@ -48,3 +48,19 @@ func TestCancelingAPausedCallWithdrawsThoseBehindIt(t *testing.T) { // [T5]
 		w.equal("the calls", w.callArgs(), "")
 	})
 }
+
+func TestCancelingAPausedCallSparesAnEarlierOne(t *testing.T) { // [T5]
+	withFixture(t, func(w *fixture) {
+		earlier := w.call("waiting", "write", `{"n":1}`).id
+		must.Succeed(w, admin.Pause(w.Context(), w.store, "mcp.call", "incident 42"))
+		later := w.callWithApproval("admitted", "write", `{"n":2}`).id
+		w.approve(earlier)
+		w.advanceTime(time.Second)
+		must.Value(admin.Resolve(w.Context(), w.store, w.review(later).OperationID,
+			admin.Resolution{By: "nina", Reason: "wrong"}))
+		w.advanceTime(time.Minute)
+		must.Succeed(w, admin.Resume(w.Context(), w.store, "mcp.call"))
+		w.call("succeeded", "write", `{"n":1}`)
+		w.equal("the calls", w.callArgs(), `{"n":1}`)
+	})
+}

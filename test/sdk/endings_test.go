@@ -30,6 +30,8 @@ type ending struct {
 	inbox    string // the headline of the approver's inbox
 	chat     string
 	webhook  string // its type and its status
+
+	canceledUnsent bool
 }
 
 func endings() []ending {
@@ -91,6 +93,17 @@ func endings() []ending {
 			}
 			f.wantLateReportRejected(first)
 		}),
+		{
+			name: "cancellation", canceledUnsent: true, // [X1]
+			play: func(f *endingFixture) {
+				task := f.startCall()
+				f.report(task, pawl.NotSent("status 429"), "admitted")
+				f.resolve(task, false)
+			},
+			result: "failed", packages: "refused failed", exitCode: 10, text: "nothing happened",
+			page: "An operator canceled this", inbox: "1 approved action failed",
+			chat: "has failed", webhook: "operation.settled failed",
+		},
 		{
 			name: "expiration",
 			play: func(f *endingFixture) {
@@ -177,6 +190,9 @@ func (f *endingFixture) checkGo(e ending) {
 		if got := describeResult(op, err); got != want || op.Stalled != (e.text == stalledText) {
 			f.Errorf("%s returns %q with Stalled %t, want %q", observer, got, op.Stalled, want)
 		}
+		if op.CanceledUnsent != e.canceledUnsent {
+			f.Errorf("%s returns CanceledUnsent %t", observer, op.CanceledUnsent)
+		}
 		f.checkText(e, observer, cmp.Or(err, errors.New("")).Error(), e.text)
 	}
 	for name, r := range map[string]runner{
@@ -189,8 +205,8 @@ func (f *endingFixture) checkGo(e ending) {
 		}
 		history, _, err := admin.History(f.Context(), f.store, op.ID)
 		must.Succeed(f, err)
-		if history.Stalled != op.Stalled {
-			f.Errorf("the history has Stalled %t", history.Stalled)
+		if history.Stalled != op.Stalled || history.CanceledUnsent != e.canceledUnsent {
+			f.Errorf("the history has Stalled %t and CanceledUnsent %t", history.Stalled, history.CanceledUnsent)
 		}
 		op, err = r.Run(f.Context(), request)
 		check(name+": Run", e.result, op, err)
@@ -212,6 +228,9 @@ func (f *endingFixture) checkPackage(e ending, language string, p *program) {
 		got := strings.TrimSpace(cmp.Or(m.Error, m.Status) + " " + m.Reason)
 		if got != e.packages || m.Stalled != (e.text == stalledText) {
 			f.Errorf("%s: %s returns %q with stalled %t, want %q", language, method, got, m.Stalled, e.packages)
+		}
+		if m.CanceledUnsent != e.canceledUnsent {
+			f.Errorf("%s: %s returns canceled_unsent %t", language, method, m.CanceledUnsent)
 		}
 		f.checkText(e, language+": "+method, m.Text, e.text)
 	}

@@ -57,6 +57,8 @@ type message struct {
 	Stalled     bool   `json:"stalled"`
 	Error       string `json:"error"` // the name of its class
 
+	CanceledUnsent bool `json:"canceled_unsent"`
+
 	Call      int     `json:"call"`
 	Function  string  `json:"function"` // "perform" or "find"
 	Kind      string  `json:"kind"`
