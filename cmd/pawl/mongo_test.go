@@ -19,7 +19,7 @@ func TestScripts_MongoDB(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members[0]
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
-		"absent", "audit", "grant", "migrate", "names", "pause", "resolve", "revoke", "run", "task")
+		"absent", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run", "task")
 	fastStore := mongotest.URI(server) // each new rule waits for these bounds
 	if err := mongostore.Migrate(t.Context(), fastStore, &mongostore.Options{
 		Timings: timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None},

@@ -157,6 +157,13 @@ type resolveCommand struct {
 	MayStillRun bool   `help:"With failed, accept the risk that a suspended process can still perform the action, no matter how long you've waited."`
 }
 
+// Help returns the long description that kong adds to --help.
+func (c *resolveCommand) Help() string {
+	return `To stop actions that haven't been sent, use pawl cancel instead.
+
+It takes many IDs, and never fails an action that may have been sent.`
+}
+
 // Run records the outcome that the operator has verified, and prints the operation.
 func (c *resolveCommand) Run(ctx context.Context) error {
 	return c.withMCPDefaults().withBackend(ctx, func(b backend) error {

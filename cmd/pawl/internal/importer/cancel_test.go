@@ -1,0 +1,77 @@
+package importer_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/importer"
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+)
+
+// submitAndCancel submits a request whose attempt ends as not sent, and cancels it.
+func submitAndCancel(t *testing.T, s driver.Store, r pawl.Request) {
+	op, _ := newGate(t, s, returning(pawl.NotSent("status 429"))).Execute(t.Context(), r)
+	must.Value(admin.Resolve(t.Context(), s, op.ID, admin.Resolution{By: "nina", Reason: "wrong amount"}))
+}
+
+func TestImportClearsACancellationThatHidesACall(t *testing.T) { // [X2]
+	original, restored := openCopies(t, func(s driver.Store) { submitAndCancel(t, s, requestWithKey("before")) })
+	wantCanceled := func(when string, want ...string) {
+		t.Helper()
+		var got []string
+		ops, _, err := admin.List(t.Context(), restored, admin.Filter{})
+		must.Succeed(t, err)
+		for _, op := range ops {
+			if op.CanceledUnsent {
+				got = append(got, op.Key)
+			}
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%s, the actions %q count as canceled unsent, want %q", when, got, want)
+		}
+	}
+	execute(t, original, "uncertain", pawl.Outcome{})
+	execute(t, original, "other details", pawl.Succeeded("re_1"))
+	submitAndCancel(t, restored, requestWithKey("uncertain"))
+	submitAndCancel(t, restored, pawl.Request{Under: pawl.Key("other details"), Caller: alice, Intent: payment{2}})
+	wantCanceled("before the import", "before", "other details", "uncertain")
+
+	importFile(t, restored, exportOf(t, original), "pay")
+	wantCanceled("after the import", "before")
+
+	// The export of a store that has doubted the cancellation has the same time, but not the field.
+	importFile(t, restored, strings.ReplaceAll(exportOf(t, restored), ",true\n", ",FALSE\n"), "pay")
+	wantCanceled("after the import of a doubted cancellation")
+}
+
+func TestReadIDs(t *testing.T) {
+	const a, b = "7c9e6679-7425-40de-944b-e07fc1f90ae7", "16fd2706-8baf-433b-82eb-8c7fada847da"
+	for name, tt := range map[string]struct{ file, want string }{
+		"operations":           {file: "\ufeffid,status\nA,admitted\nB,failed\n", want: "A B"},
+		"a spreadsheet":        {file: ";\r\nID;Status\r\n;\r\n A ;admitted\r\n'B;failed", want: "A B"},
+		"requests":             {file: "id,operation_id,what\nB,A,asked\nB,A,answered\n", want: "A A"},
+		"joined files":         {file: "id,status\nA,admitted\n\ufeffid,status\nB,unknown\n", want: "A B"},
+		"a list":               {file: "\ufeffA\r\n\r\nB", want: "A B"},
+		"only a header":        {file: "id,status\n"},
+		"a half-deleted one":   {file: "operation_id,what\nA,asked\nB,answered\n", want: "error: the request B has a row"},
+		"names":                {file: "id,what\n1042,asked\n", want: "error: line 2: it has no operation ID"},
+		"a deleted header":     {file: "A,admitted\nB,admitted\n", want: "error: line 2: it has no operation ID"},
+		"two different files":  {file: "id,status\nA,admitted\nid,operation_id,what\n", want: "error: line 3: it has 3 cells"},
+		"a file that is cut":   {file: "id,details\nA,\"{", want: "error: line 2: a quotation mark"},
+		"a name within a list": {file: "A\nrefund-17\n", want: "error: line 2: it has no operation ID"},
+	} {
+		expand := strings.NewReplacer("A", a, "B", b)
+		ids, err := importer.ReadIDs([]byte(expand.Replace(tt.file)))
+		got, want := strings.Join(ids, " "), expand.Replace(tt.want)
+		if err != nil {
+			got = "error: " + err.Error()
+		}
+		if got != want && (err == nil || want == "" || !strings.HasPrefix(got, want)) {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
