@@ -53,6 +53,11 @@ func (v *pageContext) readList(page, view string) (p listPage, err error) {
 		return p, err
 	}
 	q.View = cmp.Or(view, q.View)
+	return v.search(page, q)
+}
+
+// search returns one page of a list.
+func (v *pageContext) search(page string, q access.Query) (p listPage, err error) {
 	p = listPage{Page: page, Filtered: q.Kind+q.Tenant+q.Principal+v.Value("from")+v.Value("to") != ""}
 	p.SearchPage, err = v.session.Search(v.ctx, q)
 	p.Next, p.Rows = v.sealCursor(p.Next), append(p.Exact, p.Rows...)

@@ -114,7 +114,7 @@ test("a month of requests, and decisions that come too late", async t => {
 });
 
 test("the pages of a pause", async t => {
-  const { page, go, url } = await open(t, {}, "unruly");
+  const { page, go, url, origin } = await open(t, {}, "unruly");
   const wrong = [];
   await blockUpdates(page);
   await page.request.post(url("sign-in"), { form: { token: "root" } });
@@ -131,6 +131,16 @@ test("the pages of a pause", async t => {
     assert.equal(await page.locator(".injected").count(), 0, address);
     wrong.push(...await inspect(page, `pause ${address.slice(0, 13)}`));
   }
+  await page.request.post(`${origin}/v1/pauses`, {
+    headers: { Authorization: "Bearer root" },
+    data: { kind: "refund.create", reason: "incident 42" },
+  });
+  await go("health/cancel?kind=refund.create&all=yes");
+  wrong.push(...await inspect(page, "cancel form"));
+  await page.getByLabel("Why do you cancel them?").fill("wrong amount");
+  await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Cancel the selected" }).press("Enter")]);
+  await says(page, "didn't cancel");
+  wrong.push(...await inspect(page, "cancel result"));
   assert.deepEqual(wrong, []);
 });
 

@@ -1,0 +1,71 @@
+package console_test
+
+import (
+	"fmt"
+	"net/url"
+	"testing"
+
+	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+)
+
+const cancelForm = "health/cancel?kind=refund.create"
+
+// cancelSelection submits a page's form with these IDs.
+func (s *site) cancelSelection(user string, form page, reason string, ids ...string) page {
+	token := form.findAll(`name="form" value="([^"]*)"`)[0]
+	return s.signIn(user).send("POST", cancelForm, url.Values{"form": {token}, "reason": {reason}, "id": ids})
+}
+
+func TestOperatorCancelsTheSelectedActions(t *testing.T) { // [X3]
+	s := newSite(t)
+	s.run("key", "wrong-sent", refund("1.00"), "") // its call is in progress
+	s.signIn("bob").get(cancelForm).wantText(200, "isn't paused", "!wrong-sent")
+	must.Succeed(t, admin.Pause(t.Context(), s.store, "refund.create", "incident"))
+	for _, name := range []string{"wrong-1", "good", "wrong-2"} {
+		s.hold(name)
+	}
+	s.signIn("bob").get("health").wantText(200, "Cancel wrong actions")
+	form := s.signIn("bob").get(cancelForm+"&q=wrong&all=yes").wantText(200, "wrong-1", "!good")
+	ids := form.findAll(`name="id" value="([^"]*)" checked`)
+	s.hold("wrong-late")
+
+	s.cancelSelection("bob", form, "", ids...).wantText(400, "give a reason")
+	s.cancelSelection("bob", form, "wrong amount").wantText(400, "Select the wrong actions")
+	after := s.cancelSelection("bob", form, "wrong amount", ids...).
+		wantText(200, "You canceled 2 actions", "wrong-late", "!wrong-1").
+		wantText(200, "didn't cancel 1 action", s.ids["wrong-sent"], "in progress")
+	if checked := after.findAll(`name="id" value="([^"]*)" checked`); len(checked) != 1 {
+		t.Errorf("after the submission, these actions are selected: %v", checked)
+	}
+	s.signIn("bob").get("operations/{wrong-1}").wantText(200, "canceled unsent", "wrong amount")
+	s.signIn("bob").get("operations?view=failed").wantText(200, "canceled unsent")
+}
+
+func TestCancelFormStaysWithinPermissionsAndLimits(t *testing.T) { // [S1]
+	s := newSite(t)
+	must.Succeed(t, admin.Pause(t.Context(), s.store, "refund.create", "incident"))
+	s.hold("at-acme")
+	s.tenant = "globex"
+	for i := range 101 {
+		s.hold(fmt.Sprint("at-globex-", i))
+	}
+	s.signIn("audrey").get(cancelForm).wantText(403)
+	s.signIn("audrey").get("health").wantText(200, "!Cancel wrong actions")
+	s.signIn("gil").send("POST", cancelForm, url.Values{"reason": {"r"}, "id": {s.ids["at-globex-0"]}}).wantText(403)
+
+	form := s.signIn("gil").get(cancelForm).wantText(200, "all 100 on this page", "!at-acme")
+	form.next().wantText(200, "at-globex-0", "all 1 on this page")
+	s.cancelSelection("gil", form, "wrong", s.ids["at-acme"]).wantText(200, "didn't cancel 1 action", "not found")
+	s.signIn("bob").get("operations/{at-acme}").wantText(200, "Cancel the action")
+}
+
+func TestFormOfAnUnsentActionOmitsTheProvider(t *testing.T) {
+	s := newSite(t)
+	s.run("key", "unsent", refund("1.00"), "not_sent")
+	bob := s.signIn("bob")
+	bob.get("operations/{unsent}").wantText(200, "Cancel the action", "It happened")
+	form := bob.get("operations/{unsent}/failed").wantText(200, "No call was sent", "!provider's records")
+	form.submit().wantText(400, "Explain why you cancel")
+	form.submit("reason", "wrong amount").wantText(200, "An operator canceled this")
+}
