@@ -58,11 +58,12 @@ func TestReadIDs(t *testing.T) {
 		"a list":               {file: "\ufeffA\r\n\r\nB", want: "A B"},
 		"only a header":        {file: "id,status\n"},
 		"a half-deleted one":   {file: "operation_id,what\nA,asked\nB,answered\n", want: "error: the request B has a row"},
-		"names":                {file: "id,what\n1042,asked\n", want: "error: line 2: it has no operation ID"},
-		"a deleted header":     {file: "A,admitted\nB,admitted\n", want: "error: line 2: it has no operation ID"},
+		"names":                {file: "id,what\n1042,asked\n", want: "error: line 2: its id isn't an operation ID"},
+		"a deleted header":     {file: "A,admitted\nB,admitted\n", want: "error: line 1: the file must begin"},
+		"a title":              {file: "wrong refunds,\nid,status\nA,admitted\n", want: "error: line 1: the file must begin"},
 		"two different files":  {file: "id,status\nA,admitted\nid,operation_id,what\n", want: "error: line 3: it has 3 cells"},
 		"a file that is cut":   {file: "id,details\nA,\"{", want: "error: line 2: a quotation mark"},
-		"a name within a list": {file: "A\nrefund-17\n", want: "error: line 2: it has no operation ID"},
+		"a name within a list": {file: "A\nrefund-17\n", want: "error: line 2: its id isn't an operation ID"},
 	} {
 		expand := strings.NewReplacer("A", a, "B", b)
 		ids, err := importer.ReadIDs([]byte(expand.Replace(tt.file)))
