@@ -2,11 +2,13 @@ package telemetry
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,8 +17,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/sqlitestore"
 )
 
 type credit struct {
@@ -234,4 +239,28 @@ func TestGaugeFollowsTheBreaker(t *testing.T) {
 	wantMetrics(t, scrape(t, telemetry, gauge), "\n"+gauge+" 1\n")
 	telemetry.OnEvent(t.Context(), pawl.Event{Type: pawl.EventResumed, Kind: "refund.create"})
 	wantMetrics(t, scrape(t, telemetry, gauge), "\n"+gauge+" 0\n")
+}
+
+// The result unavailable fires the alert about the database.
+func TestPausedTransactionIsNoOutage(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pawl.db")
+	must.Succeed(t, sqlitestore.Migrate(t.Context(), path, nil))
+	store := must.Value(sqlitestore.Open(t.Context(), path, nil))
+	t.Cleanup(func() { _ = store.Close() })
+	telemetry := New(store, "credit.create")
+	config := &pawl.Config{Passive: true, Logger: slog.New(slog.DiscardHandler), OnEvent: telemetry.OnEvent}
+	gate := must.Value(pawl.New(t.Context(), store, config))
+	t.Cleanup(func() { _ = gate.Close() })
+	must.Succeed(t, admin.Pause(t.Context(), store, "credit.create", "incident"))
+
+	request := pawl.Request{Under: pawl.Key("a"), Caller: pawl.Caller{Principal: "alice"}, Intent: credit{"1.00"}}
+	_, err := pawl.ExecuteTx(t.Context(), gate, request,
+		func(context.Context, *sql.Tx, pawl.Call[credit]) (any, error) { return "cr_1", nil })
+	if !errors.Is(err, pawl.ErrNotConfirmed) {
+		t.Fatalf("ExecuteTx returned %v", err)
+	}
+	const failedSteps = `pawl_step_duration_seconds_count{kind="credit.create",result="error"`
+	wantMetrics(t, scrape(t, telemetry, "pawl_requests_total", failedSteps), `
+pawl_requests_total{kind="credit.create",result="paused"} 1
+`)
 }
