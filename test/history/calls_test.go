@@ -124,11 +124,11 @@ func consolePages() []string {
 		`bob GET /admin-log.csv`,
 		`bob GET /health`,
 		`bob GET /health/pause`,
-		`bob POST /health/pause kind=other&reason=incident`,
-		`bob GET /health/cancel?kind=other`,
-		`bob POST /health/cancel?kind=other id={pending_id}&reason=wrong`,
-		`bob GET /health/resume?kind=other`,
-		`bob POST /health/resume?kind=other kind=other`,
+		`bob POST /health/pause kind=mail.send&reason={admitted}`, // the next form needs an unsent action
+		`bob GET /health/cancel?kind=mail.send`,
+		`bob POST /health/cancel?kind=mail.send id={pending_id}&reason=wrong`,
+		`bob GET /health/resume?kind=mail.send`,
+		`bob POST /health/resume?kind=mail.send kind=mail.send`,
 	}
 }
 
