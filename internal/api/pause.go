@@ -12,6 +12,7 @@ type Paused struct {
 	Kind         string `json:"paused"`
 	CallWithinMS int64  `json:"call_within_ms"`    // how long a call that was already permitted can still start
 	Warning      string `json:"warning,omitempty"` // why this may be the wrong kind or store
+	Note         string `json:"note,omitempty"`    // set if the kind is known, but idle
 }
 
 // ResumeKind is a request to end a kind's pause.

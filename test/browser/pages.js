@@ -123,7 +123,7 @@ test("the pages of a pause", async t => {
   await page.getByLabel("type another kind").fill("w".repeat(64));
   await page.getByLabel("Why?").fill('<b class="injected">incident</b> 42');
   await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Pause the kind" }).press("Enter")]);
-  await says(page, "no recent action has the kind");
+  await says(page, "is paused, but that may stop nothing");
   wrong.push(...await inspect(page, "pause warning"));
   for (const address of ["", "health", "health/resume?kind=" + "w".repeat(64), "admin-log"]) {
     await go(address);

@@ -63,6 +63,11 @@ func (c Config) AllowedKinds() []string {
 	if !c.StrictKinds {
 		return nil
 	}
+	return c.NamedKinds()
+}
+
+// NamedKinds returns the kinds that are listed in kinds or in an approval rule. It is never nil.
+func (c Config) NamedKinds() []string {
 	kinds := slices.AppendSeq([]string{}, maps.Keys(c.Kinds))
 	for _, r := range c.Approvals {
 		kinds = append(kinds, r.Kind)

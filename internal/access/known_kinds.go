@@ -1,0 +1,131 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/core"
+)
+
+// This file determines which kinds a store uses, so that a pause of the wrong kind doesn't read as a success.
+
+// recentPeriod is how long a settled operation shows that its kind is in use.
+const recentPeriod = 7 * 24 * time.Hour
+
+// A kindSurvey lists the kinds that Pawl knows from a rule, the configuration, or an operation.
+type kindSurvey struct {
+	isActive map[string]bool // by known kind: whether it has a recent or unsettled action, or an open request
+	isEmpty  bool            // the store has no operation and no request
+}
+
+func (k kindSurvey) known() []string { return slices.Sorted(maps.Keys(k.isActive)) }
+
+func (k kindSurvey) add(kind string, isActive bool) {
+	if kind != "" { // a revoked ID can lack a kind
+		k.isActive[kind] = k.isActive[kind] || isActive
+	}
+}
+
+// describePause adds to a pause's response why it may stop nothing.
+func (k kindSurvey) describePause(paused *api.Paused) {
+	isActive, isKnown := k.isActive[paused.Kind]
+	switch {
+	case k.isEmpty:
+		paused.Warning = "this store has no actions; check that it is the one that your application uses"
+	case !isKnown:
+		paused.Warning = fmt.Sprintf("the kind %s has no rule, configuration, or recent action; "+
+			"if that is a typo, resume it; the known kinds are: %s", paused.Kind, strings.Join(k.known(), ", "))
+	case !isActive:
+		others := "neither does any other kind"
+		if active := slices.DeleteFunc(k.known(), func(kind string) bool { return !k.isActive[kind] }); len(active) > 0 {
+			others = "these kinds do: " + strings.Join(active, ", ")
+		}
+		paused.Note = "this kind has no recent action or open request; " + others
+	}
+}
+
+// KnownKinds returns the kinds that have a rule, are configured, or have one of the newest operations, sorted. See
+// [Session.RequirePause].
+func (s *Session) KnownKinds(ctx context.Context) ([]string, error) {
+	if err := s.RequirePause(); err != nil {
+		return nil, err
+	}
+	survey, err := s.surveyKinds(ctx)
+	return survey.known(), err
+}
+
+func (s *Session) surveyKinds(ctx context.Context) (kindSurvey, error) {
+	survey := kindSurvey{isActive: map[string]bool{}, isEmpty: true}
+	for _, kind := range s.gates.configuredKinds {
+		survey.add(kind, false)
+	}
+	if err := s.surveyOperations(ctx, &survey); err != nil {
+		return kindSurvey{}, err
+	}
+	if err := s.surveyRequests(ctx, &survey); err != nil {
+		return kindSurvey{}, err
+	}
+	return survey, nil
+}
+
+func (s *Session) surveyOperations(ctx context.Context, survey *kindSurvey) error {
+	scanner, ok := s.gates.store.(driver.Scanner)
+	if !ok {
+		return nil
+	}
+	now, err := s.storeTime(ctx, Operate)
+	if err != nil {
+		return err
+	}
+	for _, rows := range []driver.Rows{driver.AllOperations, driver.UnsettledOperations} {
+		left := maxScannedRows
+		err := core.Scan(ctx, scanner, driver.Scan{Of: rows}, func(b driver.Brief) bool {
+			survey.isEmpty = false
+			survey.add(b.Intent.Kind, !b.Status.Settled() || now.Sub(b.At) < recentPeriod)
+			left--
+			return left > 0
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// surveyRequests reads the rules from the store, because a command can lack the configuration.
+func (s *Session) surveyRequests(ctx context.Context, survey *kindSurvey) error {
+	approver, ok := s.gates.store.(driver.Approver)
+	if !ok {
+		return nil
+	}
+	guarded, err := approver.Guarded(ctx)
+	if err != nil || len(guarded) == 0 { // a store without rules can lack the tables for requests
+		return err
+	}
+	hasRequest := func(f driver.RequestFilter) (bool, error) {
+		f.Limit = 1
+		page, err := approver.Requests(ctx, f)
+		return len(page.Items) > 0, err
+	}
+	for _, kind := range guarded {
+		for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved} {
+			if survey.isActive[kind] {
+				break
+			}
+			isOpen, err := hasRequest(driver.RequestFilter{Stage: stage, Kinds: []string{kind}})
+			if err != nil {
+				return err
+			}
+			survey.add(kind, isOpen)
+		}
+	}
+	hasAny, err := hasRequest(driver.RequestFilter{})
+	survey.isEmpty = survey.isEmpty && !hasAny
+	return err
+}
