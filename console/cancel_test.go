@@ -38,6 +38,7 @@ func TestOperatorCancelsTheSelectedActions(t *testing.T) { // [X3]
 	if checked := after.findAll(`name="id" value="([^"]*)" checked`); len(checked) != 1 {
 		t.Errorf("after the submission, these actions are selected: %v", checked)
 	}
+	s.cancelSelection("bob", form, "wrong amount", ids...).wantText(200, "2 actions had already ended", "!You canceled")
 	s.signIn("bob").get("operations/{wrong-1}").wantText(200, "canceled unsent", "wrong amount")
 	s.signIn("bob").get("operations?view=failed").wantText(200, "canceled unsent")
 }

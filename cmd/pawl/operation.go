@@ -161,7 +161,7 @@ type resolveCommand struct {
 func (c *resolveCommand) Help() string {
 	return `To stop actions that haven't been sent, use pawl cancel instead.
 
-It takes many IDs, and never fails an action that may have been sent.`
+That command takes many IDs, and never fails an action that may have been sent.`
 }
 
 // Run records the outcome that the operator has verified, and prints the operation.
