@@ -43,7 +43,8 @@ func (k kindSurvey) describePause(paused *api.Paused) {
 			"if that is a typo, resume it; the known kinds are: %s", paused.Kind, strings.Join(k.known(), ", "))
 	case !isActive:
 		others := "neither does any other kind"
-		if active := slices.DeleteFunc(k.known(), func(kind string) bool { return !k.isActive[kind] }); len(active) > 0 {
+		active := slices.DeleteFunc(k.known(), func(kind string) bool { return !k.isActive[kind] })
+		if len(active) > 0 {
 			others = "these kinds do: " + strings.Join(active, ", ")
 		}
 		paused.Note = "this kind has no recent action or open request; " + others
