@@ -10,7 +10,6 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
-	"github.com/pawl-go/pawl/internal/core"
 )
 
 // This file determines which kinds a store uses, so that a pause of the wrong kind doesn't read as a success.
@@ -18,10 +17,12 @@ import (
 // recentPeriod is how long a settled operation shows that its kind is in use.
 const recentPeriod = 7 * 24 * time.Hour
 
-// A kindSurvey lists the kinds that Pawl knows from a rule, the configuration, or an operation.
+// A kindSurvey lists the kinds that Pawl knows from a rule, the configuration, an operation, or a grant.
 type kindSurvey struct {
 	isActive map[string]bool // by known kind: whether it has a recent or unsettled action, or an open request
 	isEmpty  bool            // the store has no operation and no request
+
+	isTruncated bool // the store has more recent or unsettled rows than were read
 }
 
 func (k kindSurvey) known() []string { return slices.Sorted(maps.Keys(k.isActive)) }
@@ -38,6 +39,10 @@ func (k kindSurvey) describePause(paused *api.Paused) {
 	switch {
 	case k.isEmpty:
 		paused.Warning = "this store has no actions; check that it is the one that your application uses"
+	case !isKnown && k.isTruncated:
+		paused.Warning = fmt.Sprintf("the kind %s has no rule or configuration, "+
+			"and isn't among the newest %d actions; check its spelling; the known kinds are: %s",
+			paused.Kind, maxScannedRows, strings.Join(k.known(), ", "))
 	case !isKnown:
 		paused.Warning = fmt.Sprintf("the kind %s has no rule, configuration, or recent action; "+
 			"if that is a typo, resume it; the known kinds are: %s", paused.Kind, strings.Join(k.known(), ", "))
@@ -48,11 +53,14 @@ func (k kindSurvey) describePause(paused *api.Paused) {
 			others = "these kinds do: " + strings.Join(active, ", ")
 		}
 		paused.Note = "this kind has no recent action or open request; " + others
+		if k.isTruncated {
+			paused.Note += fmt.Sprintf("; Pawl has read only the newest %d actions", maxScannedRows)
+		}
 	}
 }
 
-// KnownKinds returns the kinds that have a rule, are configured, or have one of the newest operations, sorted. See
-// [Session.RequirePause].
+// KnownKinds returns the kinds that have a rule, are configured, or have one of the newest operations or grants,
+// sorted. See [Session.RequirePause].
 func (s *Session) KnownKinds(ctx context.Context) ([]string, error) {
 	if err := s.RequirePause(); err != nil {
 		return nil, err
@@ -76,24 +84,31 @@ func (s *Session) surveyKinds(ctx context.Context) (kindSurvey, error) {
 }
 
 func (s *Session) surveyOperations(ctx context.Context, survey *kindSurvey) error {
-	scanner, ok := s.gates.store.(driver.Scanner)
-	if !ok {
+	if _, ok := s.gates.store.(driver.Scanner); !ok {
 		return nil
 	}
 	now, err := s.storeTime(ctx, Operate)
 	if err != nil {
 		return err
 	}
-	for _, rows := range []driver.Rows{driver.AllOperations, driver.UnsettledOperations} {
-		left := maxScannedRows
-		err := core.Scan(ctx, scanner, driver.Scan{Of: rows}, func(b driver.Brief) bool {
-			survey.isEmpty = false
-			survey.add(b.Intent.Kind, !b.Status.Settled() || now.Sub(b.At) < recentPeriod)
-			left--
-			return left > 0
-		})
+	for _, view := range []string{"", Unused, NeedsOperator} { // all operations, grants, and unsettled operations
+		add := func(b driver.Brief) bool {
+			survey.isEmpty = survey.isEmpty && view == Unused
+			survey.add(b.Intent.Kind, view == NeedsOperator || now.Sub(b.At) < recentPeriod)
+			return true
+		}
+		end, err := s.scanRows(ctx, Query{View: view}, add)
 		if err != nil {
 			return err
+		}
+		if end == nil {
+			continue
+		}
+		survey.isTruncated = survey.isTruncated || view == NeedsOperator || now.Sub(end.At) < recentPeriod
+		if view == NeedsOperator {
+			if _, err := s.listOlder(ctx, end.Position, false, add); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
