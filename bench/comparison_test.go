@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +137,8 @@ type group struct {
 	// machine give different rates for the same work.
 	ratiosOnly bool
 
+	onlyPrinted bool // the page omits this table
+
 	perCaller time.Duration // lengthens each time slice, if an operation of many callers could outlast one
 }
 
@@ -143,7 +146,8 @@ func callerCounts() []int { return []int{1, 16, 64, 256} }
 
 // groups opens everything that is compared.
 func groups(tb testing.TB, server *pgtest.Server) []*group {
-	firstRuns, again := &group{title: "PostgreSQL"}, &group{title: "PostgreSQL, retries of finished operations"}
+	firstRuns := &group{title: "PostgreSQL"}
+	again := &group{title: "PostgreSQL, retries of finished operations", onlyPrinted: true}
 	for _, system := range systems() {
 		s := system.subject(tb, server)
 		firstRuns.subjects = append(firstRuns.subjects, s)
@@ -161,7 +165,7 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 	return []*group{
 		firstRuns, sameTransaction(tb, server), again, accessPathGroup(tb, server),
 		{title: "SQLite", subjects: []*bench.Workload{twoStatementsOnSQLite(tb), sqlite.KeyWorkload(), sqlite.GrantWorkload(), retrySubject(sqlite.KeyWorkload(), "Pawl, a retry"), sqlite.RejectionWorkload()}},
-		{title: "Memory", subjects: []*bench.Workload{memory.KeyWorkload(), memory.GrantWorkload(), retrySubject(memory.KeyWorkload(), "Pawl, a retry"), memory.RejectionWorkload()}},
+		{title: "Memory", onlyPrinted: true, subjects: []*bench.Workload{memory.KeyWorkload(), memory.GrantWorkload(), retrySubject(memory.KeyWorkload(), "Pawl, a retry"), memory.RejectionWorkload()}},
 	}
 }
 
@@ -215,16 +219,13 @@ func BenchmarkTable(b *testing.B) {
 func BenchmarkComparison(b *testing.B) {
 	const rounds, passes, timeSlice = 3, 3, 200 * time.Millisecond
 	server := startPostgres(b)
-	all := groups(b, server)
+	all := slices.DeleteFunc(groups(b, server), func(g *group) bool { return g.onlyPrinted })
 	for round := range rounds {
 		progress("round %d of %d", round+1, rounds)
-		for _, g := range all[:len(all)-1] {
+		for _, g := range all {
 			g.measure(b, passes, timeSlice)
 		}
 	}
-	writeReport(b, server, all[:len(all)-1]) // so that a later failure doesn't lose these results
+	writeReport(b, server, all) // so that a later failure doesn't lose these results
 	writeSection(b, "stalled", measureStalledRecovery(b, server, 100_000)...)
-	// The memory store comes last, because garbage collection of its heap disturbs the others.
-	all[len(all)-1].measure(b, rounds*passes, timeSlice/2)
-	writeTables(b, all)
 }

@@ -217,7 +217,7 @@ func BenchmarkDistance(b *testing.B) {
 	g.perCaller = 2 * time.Millisecond
 	g.measure(b, 15, 150*time.Millisecond)
 	writeSection(b, "distance", slices.Concat(g.table(), []string{"", g.note()})...)
-	writeSection(b, "arrivals", openLoopTable(b, g, 15, 600*time.Millisecond)...)
+	printLines(openLoopTable(b, g, 15, 600*time.Millisecond))
 }
 
 // TestDistantSubjectsRun runs each subject for a moment. It checks no times.
