@@ -13,6 +13,8 @@ monitoring_listen: 0.0.0.0:9464
 # The application requests approval for its users and runs approved actions. It can't approve.
 credentials:
   support-app: {token_file: support-app.token, rights: [execute, on_behalf]}
+  # Each engineer on call has a token for pawl pause and pawl cancel. With limits, it couldn't pause.
+  dana: {token_file: dana.token, principal: dana@example.com, rights: [operate, revoke]}
 
 approvals:
   - {kind: refund.create, role: lead, start_at_once: true} # the application's worker runs each refund

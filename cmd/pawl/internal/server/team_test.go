@@ -25,7 +25,7 @@ type team struct {
 func newTeam(t *testing.T) team {
 	d := deploy(t)
 	d.write("support-app.token", appsToken)
-	for _, name := range []string{"store-password", "console-client", "console-cookie"} {
+	for _, name := range []string{"store-password", "dana.token", "console-client", "console-cookie"} {
 		d.write(name, strings.Repeat(name, 4))
 	}
 	return team{deployment: d, sign: d.identityProvider()}
