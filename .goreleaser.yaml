@@ -13,7 +13,7 @@ builds:
     env: [CGO_ENABLED=0, GOFLAGS=-buildvcs=true] # pawl version prints the commit
     flags: [-trimpath]
     ldflags: [-s]
-    targets: [linux_amd64, linux_arm64, linux_386, darwin_arm64, windows_amd64]
+    targets: [linux_amd64, linux_arm64, linux_386, darwin_amd64, darwin_arm64, windows_amd64]
 
 archives:
   - formats: [tar.gz]

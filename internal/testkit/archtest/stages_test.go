@@ -73,7 +73,7 @@ func TestEveryPackageThatUsesTheEnvironmentIsolatesItsTests(t *testing.T) {
 	isolates := regexp.MustCompile(`\b(IsolateEnvironment\(|needtest\.Isolated\{|pgtest\.Main\()`)
 	usedIn, isIsolated := map[string]bool{}, map[string]bool{}
 	for _, f := range load(t, os.DirFS(repositoryRoot)) {
-		if f.ast == nil || f.dir() == "internal/testkit/archtest" { // this module runs only git and go
+		if f.ast == nil || strings.HasPrefix(f.dir(), "internal/testkit/archtest") { // this module runs only git and go
 			continue
 		}
 		usedIn[f.dir()] = usedIn[f.dir()] || uses.MatchString(f.text)
