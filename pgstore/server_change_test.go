@@ -115,8 +115,9 @@ func TestDirectConnectionsKeepWorkingBesideANewPooler(t *testing.T) {
 	server := pgtest.SharedServer(t, pgtest.NewestVersion(t))
 	p := newFixture(t, server.Database(t))
 	s, a := p.openAt(t, p.dsn, longTimeout(), "pool_max_conns=4")
+	pooled := server.Pooler(t, p.dsn) // first, because if it skips the test, Close would wait for the busy connection
 	busy := must.Value(s.acquire(t.Context(), workloadDefault, driver.ErrUnavailable))
-	a.pointAt(t, server.Pooler(t, p.dsn))
+	a.pointAt(t, pooled)
 
 	checked := make(chan error)
 	go func() {
