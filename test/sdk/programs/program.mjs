@@ -77,7 +77,12 @@ async function obey(command) {
   const grant = command.signed_grant ? { token: command.signed_grant } : { grant: id };
   const args = { ask: [id, details], once: [id, details], execute: [grant, details] }[command.do] ?? [id];
   const result = await actions[kind][command.do](...args, options);
-  return { ...result, operation_id: result?.operationId, decided_by: result?.decidedBy, canceled_unsent: result?.canceledUnsent };
+  return {
+    ...result,
+    operation_id: result?.operationId,
+    decided_by: result?.decidedBy,
+    canceled_unsent: result?.canceledUnsent,
+  };
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
