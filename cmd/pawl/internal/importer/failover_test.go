@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -92,7 +93,8 @@ func TestVersion16RunsNoCompleteRow(t *testing.T) {
 			}
 		}
 		export := must.Value(exec.CommandContext(t.Context(), program, "operations", "--csv", "--store", url).Output())
-		if want := exportOf(t, store); string(export) != want {
+		newColumn := regexp.MustCompile(`(?m),(canceled_unsent|false)(\r?)$`) // version 1.6 lacks it
+		if want := newColumn.ReplaceAllString(exportOf(t, store), "$2"); string(export) != want {
 			t.Errorf("version 1.6 reads\n%s\nwant\n%s", export, want)
 		}
 	})
