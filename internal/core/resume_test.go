@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -120,6 +121,7 @@ func TestUnsentActionFailsADayAfterItsLastHold(t *testing.T) { // [H2, G6]
 		time.Sleep(time.Hour)
 		w.resumeCredits()
 		time.Sleep(timings.PausedCallWindow - 10*time.Minute)
+		synctest.Wait() // a retry that is due now has a permit until it reports NotSent
 		if row := w.row(id); !rules.NeverCalled(*row) {
 			w.Errorf("within the extended window, the action is %v: %s", row.Status, row.Reason)
 		}
