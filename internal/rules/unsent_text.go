@@ -30,7 +30,7 @@ func cancelCommand(operationID string) string {
 // DescribeNotStopped explains what became of op to a user who has tried to stop its action after admission.
 func DescribeNotStopped(op driver.Operation) string {
 	switch {
-	case NeverCalled(op):
+	case IsUnsent(op):
 		return "the action wasn't stopped; it hasn't been sent yet, and can still run unless an operator stops it " +
 			"with: " + cancelCommand(op.ID.String())
 	case op.Status.Settled():

@@ -95,7 +95,7 @@ func (f *endingFixture) checkNotifications(e ending, isChat bool, want string) {
 		&webhook.SenderOptions{
 			Chat: isChat,
 			Events: []string{
-				driver.EventWaiting, driver.EventSettled,
+				driver.EventWaiting, driver.EventSettled, driver.EventDuplicateSuspected,
 				driver.EventRequestWaiting, driver.EventRequestAnswered, driver.EventRequestExpired,
 			},
 			AllowAddresses: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
