@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
@@ -28,6 +29,18 @@ func TestGuideQuotesClaudesSettings(t *testing.T) {
 	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(guide)
 	if !strings.Contains(compact(read(t, "python/claude_settings.json")), compact(block[1])) {
 		t.Errorf("this isn't in claude_settings.json:\n%s", block[1])
+	}
+}
+
+// Claude Code fires PostToolUse when it moves a call to the background, and the hook would record a success.
+func TestClaudesSettingsKeepACallInTheForeground(t *testing.T) {
+	var settings struct{ Env map[string]string }
+	if err := json.Unmarshal([]byte(read(t, "python/claude_settings.json")), &settings); err != nil {
+		t.Fatal(err)
+	}
+	if settings.Env["CLAUDE_CODE_MCP_AUTO_BACKGROUND_MS"] != "0" ||
+		settings.Env["CLAUDE_CODE_DISABLE_MCP_TASK_BACKGROUND"] != "1" {
+		t.Errorf("the settings have the variables %v", settings.Env)
 	}
 }
 
