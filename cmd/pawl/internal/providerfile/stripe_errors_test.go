@@ -14,17 +14,20 @@ func TestStripeRefundFailsOnlyAfterAFinalDecline(t *testing.T) {
 		status int
 		body   object
 		want   string
+		ofFile string // if it differs
 	}{
 		{status: 400, body: object{"type": invalid, "code": "charge_already_refunded"}, want: "failed"},
 		{status: 402, body: object{"type": "card_error", "code": "insufficient_funds"}, want: "failed"},
 		{status: 404, body: object{"type": invalid, "code": "resource_missing", "param": "id"}, want: "failed"},
 		{status: 400, body: object{"type": invalid, "param": "amount"}, want: "failed"},
+		// A file can't tell this from a wrong API key, so it retries, and fails the refund when its call window ends.
+		{status: 400, body: object{"type": invalid}, want: "failed", ofFile: "admitted"},
+		{status: 403, body: object{"type": invalid}, want: "unknown", ofFile: "admitted"},
 
 		{status: 400, body: object{"type": invalid, "code": "approval_required", "param": "amount"}, want: "unknown"},
 		{status: 402, body: object{"type": invalid, "code": "approval_required"}, want: "unknown"},
 		{status: 403, body: object{"type": invalid, "code": "approval_required"}, want: "unknown"},
 		{status: 400, body: object{"type": invalid, "code": "a_future_code"}, want: "unknown"},
-		{status: 400, body: object{"type": invalid}, want: "unknown"},
 		{status: 500, body: object{"type": "api_error", "code": "charge_disputed"}, want: "unknown"},
 
 		{status: 429, body: object{"type": invalid, "code": "rate_limit"}, want: "admitted"},
@@ -48,6 +51,9 @@ func TestStripeRefundFailsOnlyAfterAFinalDecline(t *testing.T) {
 			}
 			client := newClient(d)
 			for i, response := range responses {
+				if name == "provider file" {
+					response.want = cmp.Or(response.ofFile, response.want)
+				}
 				got, _ := client.refund(fmt.Sprint("pi_", i))
 				if got = cmp.Or(statusOfReason[got], got); got != response.want {
 					t.Errorf("after %d with %v, the refund is %s, want %s", response.status, response.body, got, response.want)
