@@ -217,7 +217,9 @@ func TestHandlerNeverRunsAgainAfterPanic(t *testing.T) {
 		_, err := admin.Resolve(t.Context(), gate.Store(), p.OperationID,
 			admin.Resolution{Succeeded: succeeded, Result: "order 1", By: "bob", Reason: "looked", MayStillRun: true})
 		must.Succeed(t, err)
-		o.want(t, want, 1)
+		if p := o.want(t, want, 1); !succeeded && !strings.Contains(p.Detail, "confirm that it had no effect") { // [X4]
+			t.Errorf("the response says %q", p.Detail)
+		}
 	}
 }
 

@@ -2,10 +2,12 @@ package core_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 )
 
@@ -29,6 +31,24 @@ func TestIssueNeverReturnsAGrantThatWasNotApprovedAsGiven(t *testing.T) { // [A9
 		for _, lifetime := range []time.Duration{-time.Second, w.store.Identity().Timings.MaxGrantLifetime + 1} {
 			err := issue("ticket-2", func(a *pawl.Approval) { a.Lifetime = lifetime })
 			w.wantErr("the lifetime "+lifetime.String(), err, pawl.ErrInvalid)
+		}
+	})
+}
+
+func TestIssueAdvisesACheckAfterAnOperatorsFailure(t *testing.T) { // [X4]
+	scenario(t, func(w *fixture) {
+		w.config.Passive = true
+		p := w.start(w.newHandler(func(t *bankHandler) {
+			t.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) { return pawl.Outcome{}, nil }
+		}))
+		op, _ := p.Execute(w.Context(), w.issue(p, "ticket-1"))
+		_, err := admin.Resolve(w.Context(), w.store, op.ID,
+			admin.Resolution{By: "nina", Reason: "gone", MayStillRun: true})
+		w.must(err)
+		_, err = p.Issue(w.Context(), pawl.Approval{ID: "ticket-1", By: "bob", For: ana, Intent: credit250})
+		w.wantErr("the second approval", err, pawl.ErrRefused)
+		if !strings.Contains(err.Error(), "check at the provider") {
+			t.Errorf("the error is %v", err)
 		}
 	})
 }

@@ -198,6 +198,11 @@ func TestToolErrorRequiresReconciliation(t *testing.T) {
 		w.wantCalls(1)
 		w.wantText(a.callApproved("failed", "read_balance", `{"fail":1}`).text, "the ledger is locked",
 			"nothing happened")
+
+		guessed := a.callApproved("needs_reconciliation", createTool, `{"fail":2}`)
+		must.Value(admin.Resolve(w.Context(), w.store, guessed.operation,
+			admin.Resolution{By: "carol", Reason: "not found", MayStillRun: true}))
+		w.wantText(a.call("failed", createTool, `{"fail":2}`).text, "recorded as failed", "may have happened") // [X4]
 	})
 }
 

@@ -29,6 +29,8 @@ type endingFixture struct {
 	*stateFixture
 	app     *client.Client
 	console *console.Console // signed in as the approver
+
+	resubmitted bool // by a package
 }
 
 func newEndingFixture(t *testing.T) *endingFixture {
@@ -70,6 +72,12 @@ func (f *endingFixture) checkCommand(e ending, binary string) {
 		f.Errorf("pawl status exits with %d, want %d: %s", code, e.exitCode, out)
 	}
 	f.checkText(e, "pawl status", string(out), e.text)
+
+	asJSON := exec.CommandContext(f.Context(), binary, append(status.Args[1:], "--json")...)
+	asJSON.Env = status.Env
+	if out, _ := asJSON.Output(); strings.Contains(string(out), `"new_id_safe": true`) != e.newIDSafe {
+		f.Errorf("pawl status --json is wrong about new_id_safe: %s", out)
+	}
 
 	list := exec.CommandContext(f.Context(), binary, "approvals")
 	list.Env = []string{"PAWL_SERVER=" + f.serve(), "PAWL_TOKEN=" + aliceToken}

@@ -58,6 +58,7 @@ type message struct {
 	Error       string `json:"error"` // the name of its class
 
 	CanceledUnsent bool `json:"canceled_unsent"`
+	NewIDSafe      bool `json:"new_id_safe"`
 
 	Call      int     `json:"call"`
 	Function  string  `json:"function"` // "perform" or "find"

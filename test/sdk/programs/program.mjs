@@ -82,6 +82,7 @@ async function obey(command) {
     operation_id: result?.operationId,
     decided_by: result?.decidedBy,
     canceled_unsent: result?.canceledUnsent,
+    new_id_safe: result?.newIdSafe,
   };
 }
 

@@ -56,7 +56,8 @@ func TestStripeRefundFailsOnlyAfterAFinalDecline(t *testing.T) {
 				}
 				got, _ := client.refund(fmt.Sprint("pi_", i))
 				if got = cmp.Or(statusOfReason[got], got); got != response.want {
-					t.Errorf("after %d with %v, the refund is %s, want %s", response.status, response.body, got, response.want)
+					t.Errorf("after %d with %v, the refund is %s, want %s",
+						response.status, response.body, got, response.want)
 				}
 			}
 		})
@@ -68,7 +69,8 @@ func TestBothStripeFilesClassifyErrorsAlike(t *testing.T) {
 		file := loadWithServer(t, shippedFiles+name, http.NotFound).file
 		return fmt.Sprint(file.CodeAt, file.ErrorAt, file.TryLater, file.Request.Refused, file.Request.RefusedCodes)
 	}
-	if plain, tested := classification("stripe-refund.yaml"), classification("stripe-refund-currency.yaml"); plain != tested {
+	plain, tested := classification("stripe-refund.yaml"), classification("stripe-refund-currency.yaml")
+	if plain != tested {
 		t.Errorf("one file has %s, and the other %s", plain, tested)
 	}
 }
