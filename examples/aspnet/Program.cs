@@ -90,8 +90,8 @@ async Task<TaskOutcome> LookUp(PawlTask task)
 
 static async Task<TaskOutcome?> ReadCall(HttpResponseMessage response)
 {
-    if ((int)response.StatusCode == 429) // only if the provider documents it as not processed
-        return new() { Status = TaskOutcomeStatus.Not_sent, Reason = "billing's rate limit was exceeded" };
+    if ((int)response.StatusCode is 401 or 429) // only if the provider documents them as not processed
+        return new() { Status = TaskOutcomeStatus.Not_sent, Reason = $"billing returned {(int)response.StatusCode}" };
     return await ReadCredit(response);
 }
 

@@ -30,7 +30,9 @@ test("reports a decline", async (t) => {
   await assert.rejects(createRefund(call, details), Refused);
 });
 
-test("reports a rate limit as not sent", async (t) => {
-  await mockBilling(t, 429);
-  await assert.rejects(createRefund(call, details), NotSent);
-});
+for (const status of [401, 429]) {
+  test(`reports the status ${status} as not sent`, async (t) => {
+    await mockBilling(t, status);
+    await assert.rejects(createRefund(call, details), NotSent);
+  });
+}

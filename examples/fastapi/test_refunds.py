@@ -21,6 +21,7 @@ class CreateRefundTest(IsolatedAsyncioTestCase):
         with patch.object(billing, "post", return_value=httpx.Response(402)), self.assertRaises(Refused):
             await create_refund(call, "17", "40.00", "USD")
 
-    async def test_reports_a_rate_limit_as_not_sent(self) -> None:
-        with patch.object(billing, "post", return_value=httpx.Response(429)), self.assertRaises(NotSent):
-            await create_refund(call, "17", "40.00", "USD")
+    async def test_reports_a_wrong_key_or_a_rate_limit_as_not_sent(self) -> None:
+        for status in (401, 429):
+            with patch.object(billing, "post", return_value=httpx.Response(status)), self.assertRaises(NotSent):
+                await create_refund(call, "17", "40.00", "USD")

@@ -44,12 +44,12 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if errors.Is(err, payments.ErrDeclined) {
 		return pawl.Failed("declined"), nil
 	}
-	// The next two errors describe only one request, so they need a client that never retries.
+	// The next errors describe only one request, so they need a client that never retries.
 	if errors.Is(err, idempotency.ErrNotSent) {
 		return pawl.NotSent("no connection"), nil
 	}
-	if errors.Is(err, payments.ErrRateLimited) { // only if the provider documents it as not processed
-		return pawl.NotSent("rate limit"), nil
+	if errors.Is(err, payments.ErrUnauthorized) || errors.Is(err, payments.ErrRateLimited) {
+		return pawl.NotSent(err.Error()), nil // only if the provider documents them as not processed
 	}
 	if err != nil {
 		return pawl.Outcome{}, err

@@ -80,14 +80,16 @@ func runSuite(t *testing.T, firstStatus, laterStatus string) {
 	})
 }
 
-func TestRateLimitLeavesTheRefundUnsent(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusTooManyRequests)
-	}))
-	t.Cleanup(server.Close)
-	op, err := run(t.Context(), server.URL, Refund{Order: "17", Amount: "25.00"})
-	if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusAdmitted {
-		t.Errorf("got %+v, %v", op, err)
+func TestWrongKeyOrRateLimitLeavesTheRefundUnsent(t *testing.T) {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusTooManyRequests} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+		}))
+		t.Cleanup(server.Close)
+		op, err := run(t.Context(), server.URL, Refund{Order: "17", Amount: "25.00"})
+		if !errors.Is(err, pawl.ErrPending) || op.Status != pawl.StatusAdmitted {
+			t.Errorf("after %d, got %+v, %v", status, op, err)
+		}
 	}
 }
 

@@ -30,6 +30,7 @@ func TestStripeRefundFailsOnlyAfterAFinalDecline(t *testing.T) {
 		{status: 400, body: object{"type": invalid, "code": "a_future_code"}, want: "unknown"},
 		{status: 500, body: object{"type": "api_error", "code": "charge_disputed"}, want: "unknown"},
 
+		{status: 401, body: object{"type": invalid}, want: "admitted"},
 		{status: 429, body: object{"type": invalid, "code": "rate_limit"}, want: "admitted"},
 	}
 	statusOfReason := map[string]string{"recovering": "unknown", "not_sent": "admitted"} // in the packages

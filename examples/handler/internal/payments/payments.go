@@ -12,9 +12,10 @@ import (
 
 // Errors for definite responses from the provider. Any other error can leave the outcome unknown.
 var (
-	ErrDeclined    = errors.New("the refund was declined")
-	ErrRateLimited = errors.New("the rate limit was exceeded")
-	ErrNotFound    = errors.New("no refund has this key")
+	ErrDeclined     = errors.New("the refund was declined")
+	ErrUnauthorized = errors.New("the API key was rejected")
+	ErrRateLimited  = errors.New("the rate limit was exceeded")
+	ErrNotFound     = errors.New("no refund has this key")
 )
 
 // Refund is a refund as the provider records it.
@@ -57,6 +58,8 @@ func (c Client) send(ctx context.Context, method, key string, body []byte) (r Re
 		return r, err
 	case http.StatusPaymentRequired:
 		return r, ErrDeclined
+	case http.StatusUnauthorized:
+		return r, ErrUnauthorized
 	case http.StatusTooManyRequests:
 		return r, ErrRateLimited
 	case http.StatusNotFound:
