@@ -41,6 +41,7 @@ func ledgerFaults() []ledgerFault {
 		{name: "drop after paying, and then a closed port", respond: resetConnection, reuse: true, closesPort: true},
 		{name: "refused connection", closesPort: true},
 		{name: "one 429", rejectWith: http.StatusTooManyRequests},
+		{name: "one 401", rejectWith: http.StatusUnauthorized},
 		{name: "402", rejectWith: http.StatusPaymentRequired, status: "failed"},
 		{name: "failed record in a 200", status: "failed"},
 	}
