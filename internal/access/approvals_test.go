@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -12,6 +13,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -133,5 +136,46 @@ func TestInvalidOrMisleadingDisplayNamesAreIgnored(t *testing.T) {
 	})
 	if names := o.read(o.as("bob", "", access.Approve), "t-1").DisplayNames; names != nil {
 		t.Errorf("the names are %q", names)
+	}
+}
+
+type payout struct{}
+
+func (payout) Kind() string { return "payout" }
+
+type decliningProvider struct{}
+
+func (decliningProvider) Perform(context.Context, pawl.Call[payout]) (pawl.Outcome, error) {
+	return pawl.Failed("declined"), nil
+}
+
+// The runbooks send operators to the history before they pay again.
+func TestHistoryChecksTheOtherFormOfAName(t *testing.T) { // [X4]
+	store := must.Value(memstore.New(nil))
+	gate := must.Value(pawl.New(t.Context(), store, &pawl.Config{Passive: true}, pawl.Handle(decliningProvider{})))
+	t.Cleanup(func() { gate.Close() })
+	declined := make(map[string]string)
+	for _, name := range []string{"alone", "requested"} {
+		op, _ := gate.Execute(t.Context(), pawl.Request{
+			Under:  pawl.Key(name),
+			Caller: pawl.Caller{Principal: "alice"},
+			Intent: payout{},
+		})
+		declined[name] = op.ID
+	}
+	policy := access.Policy{Rules: []desk.Rule{{Kind: "payout"}}}
+	session := access.Direct(t.Context(), store, access.DirectOptions{Policy: policy})
+	_, err := session.Ask(t.Context(), api.Ask{
+		ID:     "requested",
+		Intent: api.Intent{Kind: "payout", Details: []byte(`{"corrected":true}`)},
+		From:   api.From{Caller: &api.Caller{Principal: "alice"}},
+	})
+	if !errors.Is(err, driver.ErrPending) {
+		t.Fatal(err)
+	}
+	for name, id := range declined {
+		if got := must.Value(session.History(t.Context(), id)).Operation; got.NewIDSafe != (name == "alone") {
+			t.Errorf("%s: the history has %+v", name, got)
+		}
 	}
 }

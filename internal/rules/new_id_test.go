@@ -76,13 +76,21 @@ func TestImportKeepsOnlyTheEndingThatItLists(t *testing.T) { // [X2, X4]
 	}
 }
 
-func TestDeclineDoesntCoverAnImportedFailureThatMayStillRun(t *testing.T) { // [X4]
+func TestDeclineDoesntCoverAnImportedActionThatMayTakeEffect(t *testing.T) { // [X4]
 	doubted, resolved := exportedAs(driver.Failed), exportedAs(driver.Failed)
 	doubted.NotSafe, resolved.SettledBy = true, "nina"
+	otherAction := func(status driver.Status) Listed {
+		l := exportedAs(status)
+		l.Intent.Details = `{"amount":"1.00"}`
+		return l
+	}
 	for _, c := range []struct {
 		listed Listed
 		safe   bool
 	}{
+		{listed: otherAction(driver.Succeeded)},
+		{listed: otherAction(driver.Unknown)},
+		{listed: otherAction(driver.Failed), safe: true},
 		{listed: doubted},
 		{listed: resolved},
 		{listed: exportedAs(driver.Failed), safe: true},
