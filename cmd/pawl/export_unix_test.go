@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,17 +13,9 @@ import (
 func TestExport_IsLoggedAfterBrokenPipe(t *testing.T) {
 	t.Parallel()
 	dir := newStore(t)
-	reader, writer, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer writer.Close()
-	if err := reader.Close(); err != nil {
-		t.Fatal(err)
-	}
 	c := command(t, dir, "operations", "--csv", "--store", "sqlite:"+dir+"/pawl.db")
-	c.Stdout = writer
-	err = c.Run()
+	c.Stdout = closedPipe(t)
+	err := c.Run()
 	status, _ := c.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signal() != syscall.SIGPIPE || !strings.Contains(fmt.Sprint(c.Stderr), "broke_off=true") {
 		t.Errorf("got %v, and the log %q", err, c.Stderr)

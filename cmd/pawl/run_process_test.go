@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/worker"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -28,6 +31,35 @@ func TestRun_ReportsUnrecordedOutcome(t *testing.T) {
 		!strings.Contains(err.Error(), `"succeeded"`) || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("got %q, %v", driver.ClassOf(err), err)
 	}
+}
+
+func TestRun_KeepsItsOutcomeWhileTheServerRestarts(t *testing.T) {
+	for outage, wantRecorded := range map[time.Duration]bool{50 * time.Second: true, 2 * time.Minute: false} {
+		synctest.Test(t, func(t *testing.T) {
+			permitted := api.Task{Elapsed: func() time.Duration { return 0 }}
+			permitted.Task.CallWithin, permitted.Task.FinishWithin = 1_000, 3_600_000
+			x := execution{command: exec.Command("go", "version"), timeout: time.Minute}
+			restarting := restartingBackend{until: time.Now().Add(outage)}
+			err := x.perform(t.Context(), worker.Owner{Backend: restarting, Task: permitted})
+			if (err == nil) != wantRecorded {
+				t.Errorf("an outage of %v ends with %v", outage, err)
+			}
+		})
+	}
+}
+
+// restartingBackend is a server whose proxy responds with its own 404 for a while.
+type restartingBackend struct {
+	backend
+	until time.Time
+}
+
+func (b restartingBackend) ReportTask(context.Context, string, api.TaskReport) (op api.Operation, _ error) {
+	if time.Now().Before(b.until) {
+		return op, &driver.Error{Class: driver.ErrMisconfigured, Reason: rules.ReasonNotPawl, Text: "404"}
+	}
+	op.Status = pawl.StatusSucceeded
+	return op, nil
 }
 
 // expiredTokenBackend is a server whose bearer token expired.

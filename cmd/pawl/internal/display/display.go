@@ -11,7 +11,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/pawl-go/pawl/internal/text/spelling"
 )
@@ -23,7 +25,7 @@ type Token string
 func Printf(format string, args ...any) { printEscaped(os.Stdout, format, args) }
 
 // Eprintf is like [Printf], but prints to standard error.
-func Eprintf(format string, args ...any) { printEscaped(os.Stderr, format, args) }
+func Eprintf(format string, args ...any) { printEscaped(stderr{}, format, args) }
 
 // Warn prints each warning on its own line of standard error.
 func Warn(warnings ...string) {
@@ -36,6 +38,17 @@ func Warn(warnings ...string) {
 func SignInLink(principal, link string) {
 	Printf("If no page opens, use this link. It signs you in as %s, so don't show it to an agent.\n\n  %s\n\n",
 		principal, Token(link))
+}
+
+// stderr is standard error, except that a closed pipe doesn't kill the process. A warning often precedes the change
+// that a command is to make.
+type stderr struct{}
+
+func (stderr) Write(b []byte) (int, error) {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGPIPE)
+	defer signal.Stop(caught)
+	return os.Stderr.Write(b)
 }
 
 func printEscaped(w io.Writer, format string, args []any) {
@@ -79,7 +92,7 @@ type LogWriter struct{}
 
 // Write implements io.Writer. Each call must contain whole lines, as those of package log do.
 func (LogWriter) Write(lines []byte) (int, error) {
-	if _, err := os.Stderr.WriteString(escapeLines(string(lines))); err != nil {
+	if _, err := io.WriteString(stderr{}, escapeLines(string(lines))); err != nil {
 		return 0, err
 	}
 	return len(lines), nil
