@@ -21,6 +21,7 @@ type callFault struct {
 	requestLost, responseLost   bool
 	rejected                    bool // the store returns an unusual error, or a proxy sends its own response
 	duplicated                  bool
+	delayed                     *disruptions // has the delay, if it is a fault
 }
 
 const (
@@ -55,6 +56,7 @@ func (p *process) chooseFault(o *order, message string, latency time.Duration) c
 		// A delay just below a permit's validity is the most likely to expose a missing time check.
 		delay := pick(w.rng, w.rng.upTo(maxDelay), w.rng.upTo(maxDelay/4), w.timings.CallWithin-w.rng.upTo(time.Second))
 		*pick(w.rng, &f.requestDelay, &f.responseDelay) = delay
+		f.delayed = delayed
 		delayed.extend(f.requestDelay + f.responseDelay)
 		w.disrupted.extend(f.requestDelay + f.responseDelay)
 		w.logf(subject, "%s: %s takes %v, and its response %v", p.name, message, f.requestDelay, f.responseDelay)
@@ -65,7 +67,11 @@ func (p *process) chooseFault(o *order, message string, latency time.Duration) c
 // exchange sends a request from p, and reports whether its response arrived. As on a real network, the receiver handles
 // the request even if the sender has timed out or crashed in the meantime.
 func exchange[T any](ctx context.Context, p *process, f callFault, handle func() T) (response T, arrived bool) {
+	chosenAt := time.Now()
 	p.suspended.await()
+	if f.delayed != nil && time.Now().After(chosenAt) { // the delay begins only when p resumes
+		f.delayed.extend(f.requestDelay + f.responseDelay)
+	}
 	if p.dead.Load() || f.requestLost || ctx.Err() != nil {
 		wait.Sleep(ctx, f.requestDelay)
 		p.suspended.await()
