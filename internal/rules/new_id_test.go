@@ -76,21 +76,13 @@ func TestImportKeepsOnlyTheEndingThatItLists(t *testing.T) { // [X2, X4]
 	}
 }
 
-func TestDeclineDoesntCoverAnImportedActionThatMayTakeEffect(t *testing.T) { // [X4]
+func TestDeclineDoesntCoverAnImportedFailureThatMayStillRun(t *testing.T) { // [X4]
 	doubted, resolved := exportedAs(driver.Failed), exportedAs(driver.Failed)
 	doubted.NotSafe, resolved.SettledBy = true, "nina"
-	otherAction := func(status driver.Status) Listed {
-		l := exportedAs(status)
-		l.Intent.Details = `{"amount":"1.00"}`
-		return l
-	}
 	for _, c := range []struct {
 		listed Listed
 		safe   bool
 	}{
-		{listed: otherAction(driver.Succeeded)},
-		{listed: otherAction(driver.Unknown)},
-		{listed: otherAction(driver.Failed), safe: true},
 		{listed: doubted},
 		{listed: resolved},
 		{listed: exportedAs(driver.Failed), safe: true},
@@ -104,6 +96,33 @@ func TestDeclineDoesntCoverAnImportedActionThatMayTakeEffect(t *testing.T) { // 
 		change, _ := Report(op, OwnerOf(op), Outcome{Type: OutcomeFailed}, 0, importTime)
 		if NewIDSafe(change.Next) != c.safe {
 			t.Errorf("after the import of %+v and a decline, the operation is %+v", c.listed, change.Next)
+		}
+	}
+}
+
+func TestDeclineDoesntCoverAnotherActionUnderItsID(t *testing.T) { // [X4]
+	for status, safe := range map[driver.Status]bool{
+		driver.Succeeded: false, driver.Unknown: false, driver.Failed: true,
+	} {
+		listed := exportedAs(status)
+		op := driver.Operation{
+			Use: listed.Use, Intent: driver.Intent{Kind: "other"}, Caller: listed.Caller,
+			Status: driver.Admitted, Fence: 1, Standing: 1, Permitted: 1,
+		}
+		unused := driver.Known{Request: &driver.Request{Use: op.Use, Intent: op.Intent, For: op.Caller}}
+		if Import(&driver.Identity{}, unused, listed, "olga").Write {
+			t.Errorf("%v: the import creates an operation for an unused request", status)
+		}
+		decision := Import(&driver.Identity{}, driver.Known{Operation: &op, Now: importTime}, listed, "olga")
+		if decision.Problem != OtherAction || decision.Write == safe || (len(decision.Entries) == 0) != safe {
+			t.Fatalf("%v: the import decides %+v", status, decision)
+		}
+		owner := OwnerOf(op)
+		if decision.Write {
+			op = decision.Next
+		}
+		if change, _ := Report(op, owner, Outcome{Type: OutcomeFailed}, 0, importTime); NewIDSafe(change.Next) != safe {
+			t.Errorf("%v: after a decline, the operation is %+v", status, change.Next)
 		}
 	}
 }
