@@ -59,9 +59,10 @@ func TestPagesOfOpenOperationsHaveTheStoresRows(t *testing.T) {
 			for _, o := range page {
 				got = append(got, o.ID)
 			}
-			if f.Cursor = next; next == "" {
+			if next == "" {
 				break
 			}
+			f.Cursor = next
 		}
 		if len(want) < 100 || !slices.Equal(got, want) || counted.rows > history {
 			t.Errorf("tenants %q: got %d of %d rows, after a scan of %d", tenants, len(got), len(want), counted.rows)
