@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -35,9 +34,8 @@ import (
 // A deployment is a directory with a server's configuration, and the server's process once it has started.
 type deployment struct {
 	*testing.T
-	dir           string
-	variables     []string // added to the environment of each process
-	serverProgram string   // the server's binary, if it isn't this version
+	dir       string
+	variables []string // added to the environment of each process
 	*exec.Cmd
 	log <-chan string
 	url string
@@ -99,7 +97,6 @@ func (d *deployment) start() {
 		d.Fatalf("%v: %s", err, migrate.Stderr)
 	}
 	d.Cmd = command(d.T, d.dir, "serve", "--config", path)
-	d.Path = cmp.Or(d.serverProgram, d.Path)
 	d.Env = append(d.Env, d.variables...)
 	d.Stderr = nil
 	log, err := d.StderrPipe()

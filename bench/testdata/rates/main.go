@@ -1,4 +1,4 @@
-// Command rates measures the throughput of one version of Pawl. It uses only the API of version 0.4.
+// Command rates measures the throughput of one version of Pawl. It also compiles with the baseline.
 //
 //	rates DSN|sqlite:PATH key|key-and-rule|auto|approver|duplicate
 //

@@ -1,4 +1,4 @@
-// Package formattest checks strings whose format is frozen, because older versions store, hash, or parse them.
+// Package formattest checks strings whose format is frozen, because Pawl stores, hashes, or parses them.
 //
 // The name of such a test starts with TestFormat, so that make newest-go also runs it with the newest compiler.
 package formattest

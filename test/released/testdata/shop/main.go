@@ -4,8 +4,7 @@
 //	shop STORE KEY BODY
 //
 // The handler's response is random, so an identical response proves a replay. If BODY is "large", the response is too
-// large to store. If it is "flushed", the handler flushes the response. Only the working tree's build includes
-// current.go.
+// large to store.
 package main
 
 import (
@@ -26,12 +25,6 @@ import (
 	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
-)
-
-// current.go can override these variables.
-var (
-	options *idempotency.Options
-	handler http.HandlerFunc = serveOrder
 )
 
 func main() {
@@ -60,7 +53,7 @@ func run(ctx context.Context, address, key, body string) error {
 	request.Header.Set("Content-Type", "application/json")
 	recorder := httptest.NewRecorder()
 	recorder.Header().Set("Server", "shop")
-	idempotency.New(gate, caller, options)(handler).ServeHTTP(recorder, request)
+	idempotency.New(gate, caller, nil)(http.HandlerFunc(serveOrder)).ServeHTTP(recorder, request)
 	response := recorder.Result()
 	return json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"Status":  response.StatusCode,
@@ -96,9 +89,6 @@ func serveOrder(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, rand.Text(), "\n\n\x00\xff")
 	if string(body) == "large" {
 		fmt.Fprint(w, strings.Repeat("x", 100_000))
-	}
-	if string(body) == "flushed" {
-		w.(http.Flusher).Flush()
 	}
 	w.Header().Set("Checksum", "1")
 }
