@@ -401,7 +401,7 @@ func workers() []scenario {
 		}},
 		{name: "a worker polls if it can't wait", kind: kindConfig{rule: startAtOnce}, play: func(w *fixture) {
 			w.proxy.set(func(x *exchange) *response {
-				if x.step == "ready" { // as from an older instance behind the same address
+				if x.step == "ready" { // as from a gateway that doesn't allow the route
 					return problem(http.StatusNotFound, "404 page not found")
 				}
 				return x.forward()

@@ -113,7 +113,7 @@ func (s tools) typescript(t *testing.T) string {
 	return dir
 }
 
-// typescriptWithTests is like typescript for the working tree. Versions up to 1.3 have no tests there.
+// typescriptWithTests is like typescript, and also copies the package's tests.
 func (s tools) typescriptWithTests(t *testing.T) string {
 	t.Helper()
 	dir := s.typescript(t)

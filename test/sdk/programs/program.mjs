@@ -1,7 +1,7 @@
 // Uses the package as the test commands it. program_test.go describes the messages.
 
 import { createInterface } from "node:readline";
-import { Found, NotSent, Pawl, Refused } from "pawl-client";
+import { Found, NotSent, Pawl, Pending, Refused } from "pawl-client";
 
 const replies = new Map();
 const running = new Map();
@@ -22,7 +22,7 @@ async function askProvider(kind, name, { key, user, tenant, requestId }, details
     case "not send":
       throw new NotSent(reply.reason);
     case "pend":
-      throw new (await import("pawl-client")).Pending(reply.reason); // older versions lack it
+      throw new Pending(reply.reason);
     case "return a refusal":
       return new Refused("declined");
     case "fail":

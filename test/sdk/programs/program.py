@@ -39,7 +39,7 @@ def ask_provider(kind: str, function: str, call: Call, details: Message) -> Futu
     number = next(numbers)
     reply = replies[number] = Future()
     who = {"key": call.key, "user": call.user, "tenant": call.tenant}
-    who["request_id"] = getattr(call, "request_id", None)  # version 0.3 doesn't have it
+    who["request_id"] = call.request_id
     write({"call": number, "kind": kind, "function": function, "details": details, **who})
     return reply
 
@@ -51,7 +51,7 @@ def follow(reply: Message) -> Any:
         case "not send":
             raise NotSent(reply["reason"])
         case "pend":
-            raise pawl_client.Pending(reply["reason"])  # older versions lack it
+            raise pawl_client.Pending(reply["reason"])
         case "return a refusal":
             return Refused("declined")
         case "fail":
@@ -91,7 +91,7 @@ def begin(command: Message) -> Any:
             actions[name, kind] = register(function(kind, "perform", command.get("fields")))
         return None
     if do == "worker":
-        options = {"concurrency": command["concurrency"]} if "concurrency" in command else {}  # older versions lack it
+        options = {"concurrency": command["concurrency"]} if "concurrency" in command else {}
         clients[name].worker(**options)
         return None
     if do == "work":

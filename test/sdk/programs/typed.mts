@@ -28,7 +28,7 @@ export const awaitedId: string | undefined = (await awaited.once("a", {})).value
 // @ts-expect-error: outcome must wrap the result in Done
 pawl.action("e", { perform: () => "po_1", outcome: (id: string) => id });
 
-// The rest was valid in version 0.3, and must stay valid.
+// The type parameters are optional.
 interface Tree {
   state: "open" | "closed";
   data: unknown;

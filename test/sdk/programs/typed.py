@@ -29,11 +29,10 @@ print(checked.value["id"])  # type: ignore[index]
 if checked.status == "done":
     print(checked.value["id"])
 
-# These annotations were valid in version 0.4.
 annotated: Action[Details, Refund | None] = refund
 general: Result[Refund | None] = checked
 
-# This was valid in version 0.3, and must stay valid.
+# The type parameters are optional.
 untyped = pawl.action("b")(lambda call, order: order)
 registry: list[Action] = [untyped]
 result: Result = untyped.once("a", {"order": "17"})

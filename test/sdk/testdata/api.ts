@@ -25,7 +25,7 @@ export type Inputs = [
   Assignable<Arguments<Actions[0]>, Pick<Arguments<Actions[1]>, keyof Actions[0]>>,
 ];
 
-// The type of action is compared only for a result that JSON preserves. For other results, version 0.3 was wrong.
+// The type of action is compared only for a result that JSON preserves.
 declare const currentPawl: current.Pawl;
 declare const releasedPawl: released.Pawl;
 
