@@ -34,7 +34,7 @@ func TestChangelogEntriesHaveDates(t *testing.T) {
 	must.Succeed(t, err)
 	dated := regexp.MustCompile(`^## [\d.]+ \(\d{4}-\d\d-\d\d\)$`)
 	for _, heading := range regexp.MustCompile(`(?m)^## \d.*`).FindAll(text, -1) {
-		if !dated.Match(heading) {
+		if !dated.Match(heading) && string(heading) != "## "+Number+" (unreleased)" {
 			t.Errorf("the heading %q has no date, such as (2026-12-31)", heading)
 		}
 	}
