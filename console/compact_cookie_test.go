@@ -9,8 +9,7 @@ import (
 	"github.com/pawl-go/pawl/jwtauth"
 )
 
-// Version 1.2 doesn't record whether an address is verified.
-func TestAddressInAnOlderCookieOnlyBlocks(t *testing.T) { // [Q17]
+func TestAddressThatACookieDoesNotCallUsableOnlyBlocks(t *testing.T) { // [Q17]
 	var user userClaims
 	stored := fmt.Appendf(nil, `{"Principal": "bob", "Email": "bob@example.com", "Until": %d}`, now()+3600)
 	must.Succeed(t, json.Unmarshal(stored, &user))

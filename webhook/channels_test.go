@@ -154,7 +154,7 @@ func TestChannels_NewOneGetsOnlyItsOwnBacklog(t *testing.T) {
 	})
 }
 
-// Like version 1.1, the first sender has only the default channel.
+// The first sender has only the default channel.
 func TestChannels_SenderWithoutThemLosesNothing(t *testing.T) {
 	withChatFixture(t, func(m *chatFixture) {
 		stopOld := m.start(m.store)

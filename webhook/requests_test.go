@@ -108,7 +108,7 @@ func TestRequestNotificationsAreFilteredByEvent(t *testing.T) {
 	o.wantSent("request.answered denied")
 }
 
-// A receiver written for an older version gets no new event type, unless Events lists it.
+// A receiver gets no reminders, unless Events lists them.
 func TestReminderWebhookIsOptIn(t *testing.T) {
 	withDefaults := newRequestFixture(t)
 	withDefaults.ask("deploy", "d")

@@ -52,7 +52,6 @@ func TestFormatOfRule(t *testing.T) {
 	}
 }
 
-// Without the word "first", version 1.3 reads both roles as one, and can approve without the second step.
 func TestFormatOfTwoSteps(t *testing.T) { // [Q22]
 	const whole = "pay up to 500 USD: first 2 people with the role lead, then 1 person with the role finance"
 	steps := stepsOf(rule{Rule: Rule{Kind: "pay", UpTo: "500 USD", People: 2, Role: "lead", ThenRole: "finance"}})

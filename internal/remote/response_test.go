@@ -69,7 +69,7 @@ func TestErrorAfterALostResponse(t *testing.T) { // [C2]
 	}{
 		"a rotated token":      {problemHandler(401, "unauthorized", ""), driver.ErrRefused, driver.ErrNotConfirmed},
 		"a removed permission": {problemHandler(403, "refused", ""), driver.ErrRefused, driver.ErrNotConfirmed},
-		"an older instance":    {problemHandler(400, "invalid", ""), driver.ErrInvalid, driver.ErrNotConfirmed},
+		"another instance":     {problemHandler(400, "invalid", ""), driver.ErrInvalid, driver.ErrNotConfirmed},
 		"a proxy's 301":        {respond(301, "text/html", ""), driver.ErrMisconfigured, driver.ErrNotConfirmed},
 		"a proxy's 404":        {respond(404, "text/html", ""), driver.ErrMisconfigured, driver.ErrNotConfirmed},
 		"a gateway's 200":      {respond(200, "text/html", ""), driver.ErrNotConfirmed, driver.ErrNotConfirmed},

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// The formats in this file are frozen. The server's name is hashed into each approval request's ID, and older proxies
-// on the same store compare the origin with the end of a request's Why field.
+// The formats in this file are frozen. The server's name is hashed into each approval request's ID, and the origin is
+// stored at the end of a request's Why field.
 
 var (
 	launcherPattern = regexp.MustCompile(`^(npx|bunx|uvx|node|python[\d.]*)(\.\w+)?$`)

@@ -147,7 +147,7 @@ func offeredSignIns(h http.Handler) string {
 		ways = append(ways, "openid")
 	}
 	w := httptest.NewRecorder()
-	r := httptest.NewRequest("GET", "/console/approvals", nil)
+	r := httptest.NewRequest("GET", "/console/grants", nil)
 	r.Header = asBob("")
 	h.ServeHTTP(w, r)
 	if w.Code == http.StatusOK {
@@ -159,9 +159,9 @@ func offeredSignIns(h http.Handler) string {
 // A proxy serves /console/ at a path that is also the name of a page.
 func TestConsole_WorksUnderAnyPathPrefix(t *testing.T) {
 	d := deploy(t)
-	for _, path := range []string{"", "/approvals", "/approvals/", "/console/"} {
+	for _, path := range []string{"", "/grants", "/grants/", "/console/"} {
 		d.withServer(d.withProxy("https://pawl.example"+path, ""), func(p *process) {
-			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/console/approvals", nil)
+			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/console/grants", nil)
 			r.Header = asBob("")
 			if p.handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), "Unused grants") {
 				t.Errorf("%q: got another page, with the status %d", path, w.Code)
