@@ -107,7 +107,7 @@ func TestListValidatesAndAppliesFilter(t *testing.T) {
 	}
 }
 
-// RetainKeys rejects a store that isn't a driver.Retainer, and limits the number of kinds.
+// RetainKeys rejects a negative period, and limits the number of kinds.
 func TestRetainKeysEnforcesLimits(t *testing.T) {
 	s, err := memstore.New(nil)
 	if err != nil {
@@ -120,7 +120,6 @@ func TestRetainKeysEnforcesLimits(t *testing.T) {
 			t.Errorf("%s for %v: got the error %v, want the class %q", kind, retention, err, want)
 		}
 	}
-	retain(struct{ driver.Store }{s}, "mail.send", time.Hour, driver.ErrMisconfigured)
 	retain(s, "mail.send", -time.Hour, driver.ErrInvalid)
 	for i := range 100 {
 		retain(s, fmt.Sprint("kind-", i), time.Hour, "")

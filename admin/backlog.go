@@ -18,9 +18,6 @@ const (
 
 // selectsOpen reports whether f selects open operations by their status, and no settled ones.
 func selectsOpen(f driver.Filter) bool {
-	if _, err := driver.ParseCursor(f.Cursor); err != nil { // the store may use its own cursor format
-		return false
-	}
 	return f.StalledFor <= 0 && rules.SelectsOnlyUnsettled(f) && slices.ContainsFunc(f.Statuses, driver.Status.Open)
 }
 

@@ -15,7 +15,6 @@ import (
 
 func TestPauseAndResumeRejectWhatTheyCannotApply(t *testing.T) {
 	ctx, store := t.Context(), must.Value(memstore.New(nil))
-	withoutPauses := struct{ driver.Store }{store}
 	want := func(what string, err, class error) {
 		t.Helper()
 		if !errors.Is(err, class) {
@@ -25,8 +24,6 @@ func TestPauseAndResumeRejectWhatTheyCannotApply(t *testing.T) {
 	want("an invalid kind", admin.Pause(ctx, store, "paused refund", "why"), driver.ErrInvalid)
 	want("no reason", admin.Pause(ctx, store, "refund", ""), driver.ErrInvalid)
 	want("a long reason", admin.Pause(ctx, store, "refund", strings.Repeat("x", 1025)), driver.ErrInvalid)
-	want("a pause on another store", admin.Pause(ctx, withoutPauses, "refund", "why"), driver.ErrMisconfigured)
-	want("a resume on another store", admin.Resume(ctx, withoutPauses, "refund"), driver.ErrMisconfigured)
 	want("a resume without a pause", admin.Resume(ctx, store, "refund"), driver.ErrNotFound)
 
 	for i := range rules.MaxPausedKinds {

@@ -174,22 +174,12 @@ type waitMethod struct {
 	open   func(tb testing.TB, s *pgstore.Store) askFunc
 }
 
-// onlyApprover hides that a store is a driver.Watcher.
-type onlyApprover struct {
-	driver.Store
-	driver.Approver
-}
-
 func waitMethods() []waitMethod {
 	library := func(tb testing.TB, s *pgstore.Store) askFunc { return newApprovalInstance(tb, s).desk.Ask }
-	unshared := func(tb testing.TB, s *pgstore.Store) askFunc {
-		return newApprovalInstance(tb, onlyApprover{Store: s, Approver: s}).desk.Ask
-	}
 	return []waitMethod{
 		{name: "The library", period: 3 * time.Second, open: library},
 		{name: "The library, behind PgBouncer", pooled: true, period: 3 * time.Second, open: library},
 		{name: "The Go client, over HTTP", period: 25 * time.Second, open: overHTTP}, // so that each long poll is renewed once
-		{name: "The library, if each requester polls separately", period: 3 * time.Second, open: unshared},
 	}
 }
 
@@ -250,7 +240,7 @@ func (way waitMethod) measure(tb testing.TB, server *pgtest.Server, requesters, 
 				tb.Fatalf("an asker has stopped waiting: %v", <-result)
 			}
 		}
-		stored, _, err = third.gate.Store().(driver.Approver).CountWaiting(ctx)
+		stored, _, err = third.gate.Store().CountWaiting(ctx)
 		must.Succeed(tb, err)
 	}
 	waiting := perSecond(way.period)

@@ -53,7 +53,7 @@ func TestOwnerContinuesAfterLostPermitResponse(t *testing.T) {
 			_, _ = c.Execute(t.Context(), r)
 			op, err := c.Wait(t.Context(), r)
 			page, _ := w.store.Operations(t.Context(), driver.Filter{})
-			if row := page.Items[0]; err != nil || w.callCount(op.ID) != 1 || row.Standing != 1 || row.Takeovers != 0 {
+			if row := page.Items[0]; err != nil || w.callCount(op.ID) != 1 || row.Permits != 1 || row.Takeovers != 0 {
 				t.Errorf("got %v after %d calls, and the row %+v", err, w.callCount(op.ID), row)
 			}
 		})

@@ -65,7 +65,7 @@ func (s *site) withBusyDay() *site {
 		switch n {
 		case 5:
 			i.Details = []byte(`{"amount":125000,"currency":"eur","order":"O-88015","items":[` +
-				`{"sku":"DESK-160","name":"Standing desk","count":1,"cents":89900},` +
+				`{"sku":"DESK-160","name":"Permits desk","count":1,"cents":89900},` +
 				`{"sku":"ARM-2","name":"Monitor arm","count":2,"cents":17550}]}`)
 		case 44:
 			i = cardRefund("1.250", "eur", "O-88132")

@@ -292,6 +292,9 @@ func (s hookedStore) Change(ctx context.Context, id driver.OperationID, decide d
 	return s.Store.Change(ctx, id, decide)
 }
 
+// Report saves nothing, so that every outcome goes through Change.
+func (hookedStore) Report(context.Context, driver.Report) (bool, error) { return false, nil }
+
 // Instances of different versions share these rows.
 func TestStoredFormatIsUnchanged(t *testing.T) {
 	gate := gateOn(t, hookedStore{memStore(t), noError, noError})

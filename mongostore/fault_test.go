@@ -27,7 +27,7 @@ func keyedOp(s *Store, key string) driver.NewOperation {
 	return driver.NewOperation{
 		StoreID: s.identity.StoreID, ID: uuid.NewSHA1(uuid.Nil, []byte(key)),
 		Use: driver.Use{Name: key}, Intent: driver.Intent{Kind: "credit", Details: "{}"},
-		Terms: driver.TermsNone, Lease: time.Minute, CallWindow: time.Hour, Permission: true,
+		Terms: driver.TermsNone, Lease: time.Minute, CallWindow: time.Hour, WithPermit: true,
 	}
 }
 
@@ -372,7 +372,6 @@ func testWithoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.S
 		return err
 	}
 	must.Succeed(t, runTx("for a seat"))
-	must.Succeed(t, s.RequireCounting(ctx))
 	equal(t, "the first place", takeSlot(t, s, "first", 1), true)
 	testUnconfirmedBatch(t, s, primary)
 	pinSnapshot(s)
@@ -399,8 +398,8 @@ func testWithoutMajority(t *testing.T, set mongotest.Set, servers []*mongotest.S
 	}
 	for name, count := range map[string]byte{"a full count": 0, "a new count": 1} {
 		p := slotFor(s, "second", 1)
-		p.Count[0] = count
-		tests[name] = fails(driver.ErrUnavailable, func() error { return errorOf(s.TakePlace(ctx, p)) })
+		p.Quota[0] = count
+		tests[name] = fails(driver.ErrUnavailable, func() error { return errorOf(s.TakeQuotaSlot(ctx, p)) })
 	}
 	ids := []driver.OperationID{old.ID, n.ID, uuid.Nil}
 	tests["a group of reads"] = fails(driver.ErrUnavailable, func() error {

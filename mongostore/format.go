@@ -10,14 +10,14 @@ import (
 )
 
 // claimsFilter selects the document that holds a requester's claims. The format of its ID is frozen, because
-// older versions that share the store must count the same claims.
+// all releases that share the store must count the same claims.
 func claimsFilter(c driver.Caller) bson.D {
 	return doc("_id", sha256.Sum256(fmt.Appendf(nil, "%x %x %x", c.IdentityProvider, c.Tenant, c.Principal)))
 }
 
 // quotaFilter selects the document that holds a quota's slots. Its ID is a string, because in the store's
 // collection, every binary ID belongs to a row.
-func quotaFilter(p driver.Place) bson.D { return doc("_id", fmt.Sprintf("count %x", p.Count)) }
+func quotaFilter(p driver.QuotaSlot) bson.D { return doc("_id", fmt.Sprintf("count %x", p.Quota)) }
 
 // adminEntryID returns the document ID of an audit log entry. The IDs sort in the order of their positions, so
 // the log needs no index of its own.
@@ -32,9 +32,12 @@ const adminEntryPrefix = "admin "
 // settings can't survive the loss of the rows.
 const settingsID = "settings"
 
-// retentionsID is the ID of the document with the kinds' retention periods. They have their own document, because older
-// versions drop unknown fields when they replace the settings.
+// retentionsID is the ID of the document with the kinds' retention periods.
 const retentionsID = "retentions"
+
+// migrationID is the ID of the document that records the migration. It has its own document, because the previous
+// release drops unknown fields when it replaces the settings.
+const migrationID = "migrated to 4"
 
 // rateLimitPrefix precedes the receiver in the ID of a chat's rate limit state.
 const rateLimitPrefix = "pace "

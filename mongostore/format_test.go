@@ -36,9 +36,10 @@ func TestFormatOfAdminEntryID(t *testing.T) {
 
 func TestFormatOfDocumentIDs(t *testing.T) {
 	equal(t, "the settings", settingsID, "settings")
+	equal(t, "the record of the migration", migrationID, "migrated to 4")
 	equal(t, "the retention periods", retentionsID, "retentions")
 	equal(t, "the prefix of a rate limit", rateLimitPrefix, "pace ")
-	quota := quotaFilter(driver.Place{Count: [32]byte{0xab}})
+	quota := quotaFilter(driver.QuotaSlot{Quota: [32]byte{0xab}})
 	equal(t, "a quota", fmt.Sprint(quota[0].Value),
 		"count ab00000000000000000000000000000000000000000000000000000000000000")
 }

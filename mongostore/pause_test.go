@@ -12,7 +12,7 @@ func testPauseReachesEveryInstance(t *testing.T, uri string) { // [H1]
 	instance, _ := openFaulty(t, uri, Options{})
 	kind := admit(t, instance, keyedOp(instance, "before the pause")).Intent.Kind
 	must.Succeed(t, operator.Pause(t.Context(), kind, "incident 42"))
-	equal(t, "the permits during the pause", admit(t, instance, keyedOp(instance, "held")).Standing, 0)
+	equal(t, "the permits during the pause", admit(t, instance, keyedOp(instance, "held")).Permits, 0)
 	equal(t, "whether the kind was paused", must.Value(operator.Resume(t.Context(), kind)), true)
-	equal(t, "the permits after the resume", admit(t, instance, keyedOp(instance, "resumed")).Standing, 1)
+	equal(t, "the permits after the resume", admit(t, instance, keyedOp(instance, "resumed")).Permits, 1)
 }

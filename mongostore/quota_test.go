@@ -15,36 +15,15 @@ import (
 
 func noWait(context.Context, time.Duration) error { return nil }
 
-func slotFor(s *Store, name string, limit int) driver.Place {
-	return driver.Place{StoreID: s.identity.StoreID, ID: keyedOp(s, name).ID, Most: limit, Period: 24 * time.Hour}
+func slotFor(s *Store, name string, limit int) driver.QuotaSlot {
+	return driver.QuotaSlot{StoreID: s.identity.StoreID, ID: keyedOp(s, name).ID, Limit: limit, Period: 24 * time.Hour}
 }
 
 func takeSlot(t *testing.T, s *Store, name string, limit int) bool {
 	t.Helper()
-	taken, err := s.TakePlace(t.Context(), slotFor(s, name, limit))
+	taken, err := s.TakeQuotaSlot(t.Context(), slotFor(s, name, limit))
 	must.Succeed(t, err)
 	return taken
-}
-
-// testRequireCountingWaits checks that each call waits for older versions until one call has waited to the end.
-func testRequireCountingWaits(t *testing.T, uri string) {
-	waits := 0
-	s, _ := openFaulty(t, uri, Options{wait: func(context.Context, time.Duration) error {
-		waits++
-		if waits == 1 {
-			return context.Canceled
-		}
-		return nil
-	}})
-	wantError(t, s.RequireCounting(t.Context()), driver.ErrUnavailable, "")
-	must.Succeed(t, s.RequireCounting(t.Context()))
-	before, err := s.readSettings(t.Context())
-	must.Succeed(t, err)
-	must.Succeed(t, s.RequireCounting(t.Context()))
-	after, err := s.readSettings(t.Context())
-	must.Succeed(t, err)
-	equal(t, "the waits", waits, 2)
-	equal(t, "the settings after another call", after.Settings, before.Settings)
 }
 
 // testLargestQuota begins with a stored count that lacks one place. Later instances must be able to read its form.
@@ -52,7 +31,6 @@ func testLargestQuota(t *testing.T, uri string) {
 	clock := &storetest.Clock{}
 	s, _ := openFaulty(t, uri, Options{now: clock.Now, wait: noWait})
 	ctx := t.Context()
-	must.Succeed(t, s.RequireCounting(ctx))
 	id := doc("_id", "count 0000000000000000000000000000000000000000000000000000000000000000")
 	slots := make(bson.A, rules.MaxQuotaSlots-1)
 	for i := range slots {
@@ -74,7 +52,7 @@ func testLargestQuota(t *testing.T, uri string) {
 
 	pinSnapshot(s)
 	must.Succeed(t, s.db.Collection("pawl").Drop(ctx))
-	wantError(t, errorOf(s.TakePlace(ctx, slotFor(s, "lost", 1))), driver.ErrUnavailable, "dropped")
+	wantError(t, errorOf(s.TakeQuotaSlot(ctx, slotFor(s, "lost", 1))), driver.ErrUnavailable, "dropped")
 }
 
 // testClaimsCountPerRule leaves claims, as instances do that die before they write their requests.

@@ -25,7 +25,7 @@ func ownerToken(fence uint64, since time.Time) []byte {
 
 // reporterOf returns the token of the owner whose outcome Report can save, or nil if Report doesn't apply.
 func reporterOf(o *driver.Operation) []byte {
-	if o.Status != driver.Admitted || o.Standing > 1 { // [M3]
+	if o.Status != driver.Admitted || o.Permits > 1 { // [M3]
 		return nil
 	}
 	return ownerToken(o.Fence, o.OwnedSince)

@@ -79,7 +79,7 @@ func expandRowMacros(sql, form string) string {
 }
 
 // maxStatementsPerBatch is the most statements that a batch may have. "insert_missing_notifications" relies on this
-// limit, also in older versions of Pawl that share the store, so it can't be raised.
+// limit for the batches of all instances, so a release can't raise it while the previous one shares the store.
 const maxStatementsPerBatch = 4
 
 // batchStatements returns one statement for each statement name in a sorted batch.

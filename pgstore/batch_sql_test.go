@@ -26,7 +26,7 @@ func TestBatchItemsKeepTheirOwnValues(t *testing.T) {
 		"generation":        {admission: func(n *driver.NewOperation) { n.Caller.Generation = "2" }},
 		"lease":             {admission: func(n *driver.NewOperation) { n.Lease += time.Second }},
 		"call window":       {admission: func(n *driver.NewOperation) { n.CallWindow += time.Second }},
-		"permission":        {admission: func(n *driver.NewOperation) { n.Permission = false }},
+		"permission":        {admission: func(n *driver.NewOperation) { n.WithPermit = false }},
 		"fence":             {admission: func(n *driver.NewOperation) { n.Fence = 7 }},
 		"reason":            {report: func(r *driver.Report) { r.Reason = "other" }},
 		"status":            {report: func(r *driver.Report) { r.Status = driver.Failed }},

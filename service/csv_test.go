@@ -139,7 +139,7 @@ func TestExportsAreLogged(t *testing.T) {
 }
 
 func (t testStore) AdminLog(ctx context.Context, f driver.AdminFilter) (driver.Page[driver.AdminEntry], error) {
-	page, err := t.Store.(driver.AdminLogger).AdminLog(ctx, f)
+	page, err := t.Store.AdminLog(ctx, f)
 	return page, cmp.Or(t.failure(), err)
 }
 

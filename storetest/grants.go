@@ -183,7 +183,7 @@ func checkGrantRenewal(f *fixture) {
 }
 
 // checkNewEpochFencesOperations checks that RaiseEpoch ends the lease of each unsettled operation and increments its
-// fencing token. It must also add outstanding call permits (Standing), because a restored backup has no record of later
+// fencing token. It must also add outstanding call permits (Permits), because a restored backup has no record of later
 // provider calls.
 func checkNewEpochFencesOperations(f *fixture) { // [A12]
 	var before []driver.Operation
@@ -205,7 +205,7 @@ func checkNewEpochFencesOperations(f *fixture) { // [A12]
 			if got.LeaseUntil.After(now) {
 				f.Errorf("%v: the lease wasn't ended", want.Status)
 			}
-			want.Standing += driver.ManyStanding
+			want.Permits += driver.ManyPermits
 			want.Fence++
 			want.LeaseUntil = got.LeaseUntil
 		}

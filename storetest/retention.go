@@ -189,8 +189,8 @@ func checkHealthCounts(f *fixture) {
 		Unsettled: 4, Waiting: 2, Stalled: 1,
 		Oldest: f.timings.ExecutionLease + stalled, OldestWaiting: f.timings.ExecutionLease,
 	}
-	want.OldestOpen = facts.OldestOpen             // covered by checkOldestOpenAge
-	want.OldestNotPending = facts.OldestNotPending // optional
+	want.OldestOpen = facts.OldestOpen // covered by checkOldestOpenAge
+	want.OldestNotPending = facts.OldestNotPending
 	f.wantEqual("the facts", facts, want)
 	if facts.Guarantee == "" {
 		f.Error("the facts have no Guarantee")
@@ -215,9 +215,6 @@ func checkOldestOpenAge(f *fixture) {
 	for _, key := range []string{"waits", "unknown", "admitted"} {
 		all = append(all, f.admit(f.keyedOp(key)))
 		f.advanceClock(time.Minute)
-	}
-	if age() == 0 {
-		f.Skip("the store doesn't report Facts.OldestOpen")
 	}
 	set(all[0], driver.NeedsReconciliation)
 	set(all[1], driver.Unknown)

@@ -497,7 +497,6 @@ func TestNewSender_RejectsInvalidArguments(t *testing.T) {
 		secrets []string
 		o       *SenderOptions
 	}{
-		{struct{ driver.Store }{s}, "https://a.example", []string{newSecret}, nil},
 		{s, "http://hush.example", []string{newSecret}, nil},
 		{s, "hush", []string{newSecret}, &SenderOptions{AllowAddresses: local}},
 		{s, "https://a.example", nil, nil},

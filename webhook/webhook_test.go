@@ -47,6 +47,9 @@ func (o outage) Change(ctx context.Context, id driver.OperationID, d driver.Deci
 	return o.Store.Change(ctx, id, d)
 }
 
+// Report saves nothing, so that every outcome goes through Change.
+func (outage) Report(context.Context, driver.Report) (bool, error) { return false, nil }
+
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	store, err := memstore.New(nil)

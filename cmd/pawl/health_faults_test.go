@@ -30,7 +30,7 @@ func statementFaults(run func(statement string)) func(cause, inject, repair stri
 func sqliteFaults(t *testing.T) (*monitoredStore, []fault) {
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	m := monitor(t, "sqlite:"+path)
-	must.Succeed(m, m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
+	must.Succeed(m, m.store.Guard(t.Context(), []string{"payout"}))
 	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)")
 	must.Succeed(m, err)
 	t.Cleanup(func() { _ = db.Close() })
@@ -75,7 +75,7 @@ func postgresTableFaults(t *testing.T) (*monitoredStore, []fault) {
 		CREATE ROLE app LOGIN; GRANT USAGE ON SCHEMA pawl TO app; GRANT ALL ON ALL TABLES IN SCHEMA pawl TO app;
 		CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'`)
 	m := monitor(t, server.DSN("app", "postgres"))
-	must.Succeed(m, m.store.(driver.Approver).Guard(t.Context(), []string{"payout"}))
+	must.Succeed(m, m.store.Guard(t.Context(), []string{"payout"}))
 	bySQL := statementFaults(func(statement string) { server.Exec(t, statement) })
 	const alter = "ALTER TABLE pawl.operations "
 	return m, []fault{

@@ -115,7 +115,7 @@ func TestServe_DevLogsNoWarnings(t *testing.T) {
 		s := serve(t, t.TempDir(), flags...)
 		_ = s.Process.Kill() // it has logged everything about its start
 		_ = s.Wait()
-		if log := fmt.Sprint(s.Stderr); regexp.MustCompile(`WARN|warning|ERROR|locked out|Pawl 0\.`).MatchString(log) {
+		if log := fmt.Sprint(s.Stderr); regexp.MustCompile(`WARN|warning|ERROR`).MatchString(log) {
 			t.Errorf("with the flags %q, the server logs:\n%s", flags, log)
 		}
 	}

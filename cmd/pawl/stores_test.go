@@ -1,10 +1,8 @@
 package main
 
 import (
-	"database/sql"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -44,38 +42,19 @@ func TestHostedDatabaseAllowsPasswordRotation(t *testing.T) {
 	}
 }
 
-// pawl check warns about a feature's missing tables and changes nothing. pawl migrate adds them.
+// pawl check reports a missing table and changes nothing. pawl migrate adds it, if it can't have held a rule.
 func TestMigrateAddsMissingTables(t *testing.T) {
 	t.Parallel()
-	repair := func(t *testing.T, store string, drop func()) {
-		d := &deployment{T: t, dir: t.TempDir()}
-		d.write("token", "the-token-of-the-operator")
-		d.write("pawl.yaml",
-			fmt.Sprintf("{store: %q, credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}",
-				store))
-		d.run("pawl migrate")
-		drop()
-		for i, script := range []string{"pawl check", "pawl check", "pawl migrate; pawl check"} {
-			if out := d.run(script); strings.Contains(out, "notices are off") != (i < 2) {
-				t.Errorf("step %d, %s:\n%s", i+1, script, out)
-			}
-		}
+	database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
+	d := &deployment{T: t, dir: t.TempDir()}
+	d.write("token", "the-token-of-the-operator")
+	d.write("pawl.yaml",
+		fmt.Sprintf("{store: %q, credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}",
+			database.DSN("postgres", "postgres")))
+	d.run("pawl migrate")
+	database.Exec(t, "DROP TABLE pawl.notices")
+	for range 2 {
+		d.runFailing("pawl check", "the tables notices are missing; run pawl migrate")
 	}
-	t.Run("SQLite", func(t *testing.T) {
-		path := filepath.Join(t.TempDir(), "pawl.db")
-		repair(t, "sqlite:"+path, func() {
-			db, err := sql.Open("sqlite", path)
-			if err == nil {
-				defer db.Close()
-				_, err = db.ExecContext(t.Context(), "DROP TABLE pawl_notices")
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		})
-	})
-	t.Run("PostgreSQL", func(t *testing.T) {
-		database := pgtest.Start(t, pgtest.NewestVersion(t), nil)
-		repair(t, database.DSN("postgres", "postgres"), func() { database.Exec(t, "DROP TABLE pawl.notices") })
-	})
+	d.run("pawl migrate; pawl check")
 }

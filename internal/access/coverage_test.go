@@ -64,10 +64,6 @@ func TestCoverageAllowsForEveryRetention(t *testing.T) { // [L4]
 				t.Errorf("%s: %s %v are complete from %v, want %d days ago", name, e.Of, e.Kinds, got, c.want[i])
 			}
 		}
-		withoutLog := access.Direct(t.Context(), struct{ driver.Store }{memory}, access.DirectOptions{})
-		if got := withoutLog.Coverage(t.Context(), api.Export{Of: api.OfOperations}); !got.CompleteFrom.IsZero() {
-			t.Errorf("without an audit log, the coverage is %v", got)
-		}
 	}
 }
 

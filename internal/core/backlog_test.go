@@ -233,7 +233,7 @@ func TestUnsentRequestFailsBehindManyStuckOperations(t *testing.T) { // [B4]
 			StoreID: b.Identity().StoreID, ID: driver.OperationID{1, byte(n >> 8), byte(n)},
 			Use:    driver.Use{Name: fmt.Sprint(n)},
 			Intent: driver.Intent{Kind: rules.KindHTTPRequest, Details: `{"fingerprint":"1"}`}, Terms: driver.TermsNone,
-			Lease: time.Second, CallWindow: time.Minute, Permission: permission,
+			Lease: time.Second, CallWindow: time.Minute, WithPermit: permission,
 		})
 		must.Succeed(b.t, err)
 		b.clock.Advance(time.Millisecond)

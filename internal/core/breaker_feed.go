@@ -17,7 +17,7 @@ const maxCountedTakeovers = 1
 
 // countCall passes the outcome of a provider call to the kind's breaker. op is the operation during that call.
 func (g *Gate) countCall(ctx context.Context, op *driver.Operation, outcome rules.Outcome, now time.Time) {
-	isFirstUnknown := outcome.Type == rules.OutcomeUnknown && op.Standing == 1
+	isFirstUnknown := outcome.Type == rules.OutcomeUnknown && op.Permits == 1
 	switch {
 	case outcome.IsAnswer():
 		g.countAnswer(ctx, op, outcome, true)
@@ -40,7 +40,7 @@ func (g *Gate) countFailure(ctx context.Context, op *driver.Operation, now time.
 // countAnswer passes an outcome to the kind's breaker if it is the provider's answer. Unless it comes from a call, it
 // is from a lookup or a webhook.
 func (g *Gate) countAnswer(ctx context.Context, op *driver.Operation, outcome rules.Outcome, fromCall bool) {
-	wasCalled := fromCall || op.Standing > 0 // otherwise, a failure only means "never started"
+	wasCalled := fromCall || op.Permits > 0 // otherwise, a failure only means "never started"
 	if wasCalled && outcome.IsAnswer() {
 		g.clearFailures(ctx, op, fromCall)
 	}

@@ -24,7 +24,7 @@ import (
 // describeOperation returns the state and log that an operator sees, without times and fencing tokens.
 func describeOperation(w *fixture, id string) string {
 	o := w.row(id)
-	s := fmt.Sprintf("%v, standing %d, %q:", o.Status, o.Standing, o.Reason)
+	s := fmt.Sprintf("%v, standing %d, %q:", o.Status, o.Permits, o.Reason)
 	log, err := w.store.Entries(w.Context(), uuid.MustParse(id))
 	w.must(err)
 	for _, e := range log {
@@ -196,7 +196,7 @@ func TestOwnerReleasesAPermitWhoseResponseWasLost(t *testing.T) {
 		var recovery sync.WaitGroup
 		recovery.Go(func() { _ = second.Recover(w.Context()) }) // it fails, because the gate closes
 		time.Sleep(time.Second)
-		if w.row(op.ID).Standing != 1 {
+		if w.row(op.ID).Permits != 1 {
 			w.Fatalf("the lost write recorded no permit: %s", describeOperation(w, op.ID))
 		}
 		w.must(second.Close())

@@ -53,6 +53,9 @@ func (s *throttledStore) Change(ctx context.Context, id driver.OperationID, deci
 	return s.Store.Change(ctx, id, decide)
 }
 
+// Report saves nothing, so that every outcome goes through Change.
+func (*throttledStore) Report(context.Context, driver.Report) (bool, error) { return false, nil }
+
 // loadStats is what the callers of one period saw.
 type loadStats struct {
 	mu                      sync.Mutex

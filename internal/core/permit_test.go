@@ -72,7 +72,7 @@ func TestTask_TakeoverWithAttemptIDGetsNoPermit(t *testing.T) {
 		o.now = o.admit(false).Operation.LeaseUntil
 		task, fresh, err := o.AdmitTask(t.Context(), creditRequest, true, attempt)
 		must.Succeed(o, err)
-		if got := o.row(task.Operation.ID).Standing; !fresh || got != want {
+		if got := o.row(task.Operation.ID).Permits; !fresh || got != want {
 			t.Errorf("attempt %q: got fresh=%v and %d permits, want true and %d", attempt, fresh, got, want)
 		}
 	}

@@ -22,11 +22,14 @@ type slowOutcomes struct {
 }
 
 func (s slowOutcomes) Change(ctx context.Context, id driver.OperationID, decide driver.Decision) error {
-	if found, _ := s.Find(ctx, id); found.Operation.Standing > 0 {
+	if found, _ := s.Find(ctx, id); found.Operation.Permits > 0 {
 		<-s.release
 	}
 	return s.Store.Change(ctx, id, decide)
 }
+
+// Report saves nothing, so that every outcome goes through Change.
+func (slowOutcomes) Report(context.Context, driver.Report) (bool, error) { return false, nil }
 
 // Recovery makes 16 calls at a time. It starts more while their outcomes are being saved, up to a limit.
 func TestRecoveryOverlapsCallsWithOutcomeWrites(t *testing.T) {

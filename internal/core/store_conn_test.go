@@ -138,7 +138,7 @@ func (l *storeConn) Change(ctx context.Context, id driver.OperationID, decide dr
 
 func (l *storeConn) Report(ctx context.Context, r driver.Report) (bool, error) {
 	return send(ctx, l, "Report", func(ctx context.Context) (bool, error) {
-		ok, err := l.Store.(driver.Reporter).Report(ctx, r)
+		ok, err := l.Store.Report(ctx, r)
 		l.fixture.checkInvariants(r.ID.String())
 		return ok, err
 	})

@@ -33,7 +33,7 @@ func TestCallsResumeGraduallyAfterAThrottle(t *testing.T) { // [G6]
 }
 
 func TestLookupAfterTheCallWindowWaitsForTheWholeThrottle(t *testing.T) {
-	op := driver.Operation{Status: driver.Unknown, Standing: 1, CallBy: time.Unix(1, 0), OwnedSince: time.Unix(2, 0)}
+	op := driver.Operation{Status: driver.Unknown, Permits: 1, CallBy: time.Unix(1, 0), OwnedSince: time.Unix(2, 0)}
 	outcome := rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: maxThrottle}
 	if got := recoveryDelayAfter(op, outcome, time.Minute); got < maxThrottle {
 		t.Errorf("recovery waits for %v", got)

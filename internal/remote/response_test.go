@@ -53,7 +53,7 @@ func TestNoCallAcceptsAForeignResponse(t *testing.T) {
 			}
 			results := call.Call(args)
 			err, _ := results[len(results)-1].Interface().(error)
-			if !rules.IsSetupError(err) || rules.IsVerdict(err) || rules.IsUnsupported(err) {
+			if !rules.IsSetupError(err) || rules.IsVerdict(err) {
 				t.Errorf("%s took %s for Pawl's response: %v", method.Name, name, err)
 			}
 		}

@@ -16,7 +16,7 @@ func TestPermitAndConfirmEnforceCallWindow(t *testing.T) {
 		CallBy: startTime.Add(time.Minute), LeaseUntil: startTime.Add(time.Hour),
 	}
 	permitted := op // without a permit, Confirm would only call Permit
-	permitted.Standing, permitted.Permitted = 1, op.Fence
+	permitted.Permits, permitted.Permitted = 1, op.Fence
 	for offset, want := range map[time.Duration]string{-time.Nanosecond: "", 0: rules.ReasonCallWindow} {
 		owner, now := rules.OwnerOf(op), op.CallBy.Add(offset)
 		if _, err := rules.Permit(op, owner, 0, now); driver.ReasonOf(err) != want {
@@ -50,7 +50,7 @@ func TestRetryMustFitTheCurrentKeyRetention(t *testing.T) { // [E5]
 		"a confirmed retry":      {permits: 2, permitted: 2, isRetry: true},
 	} {
 		op := driver.Operation{
-			Status: driver.Admitted, Fence: 2, Standing: c.permits, Permitted: c.permitted,
+			Status: driver.Admitted, Fence: 2, Permits: c.permits, Permitted: c.permitted,
 			CreatedAt: startTime, OwnedSince: startTime, CallBy: tomorrow, LeaseUntil: tomorrow,
 		}
 		justInTime := end.Add(-time.Millisecond)

@@ -15,7 +15,7 @@
 //   - Admission is the insert that creates an operation and consumes its grant or idempotency key.
 //   - The owner is the process that holds the operation's lease. A fencing token (Fence) identifies it.
 //   - A call permit is a durable record that the owner may have called the provider, which is the external system that
-//     performs the action. Standing counts the outstanding permits.
+//     performs the action. Permits counts the outstanding permits.
 //   - The call window is the period after admission in which a provider call may start. It ends at CallBy, which a hold
 //     can move.
 //   - An observation is an outcome from a source other than the owner's call, such as a webhook or a lookup.

@@ -8,7 +8,7 @@ import (
 )
 
 func declinedOperation() driver.Operation {
-	return driver.Operation{Status: driver.Failed, Standing: 1, SettledAt: importTime.Add(-time.Minute)}
+	return driver.Operation{Status: driver.Failed, Permits: 1, SettledAt: importTime.Add(-time.Minute)}
 }
 
 func TestNewIDIsSafeOnlyAfterADeclineOrAnEndingWithoutACall(t *testing.T) { // [X4]
@@ -17,15 +17,15 @@ func TestNewIDIsSafeOnlyAfterADeclineOrAnEndingWithoutACall(t *testing.T) { // [
 		safe bool
 	}{
 		"declined":               {op: declinedOperation(), safe: true},
-		"declined after a retry": {op: driver.Operation{Status: driver.Failed, Standing: 2}, safe: true},
+		"declined after a retry": {op: driver.Operation{Status: driver.Failed, Permits: 2}, safe: true},
 		"never started":          {op: driver.Operation{Status: driver.Failed}, safe: true},
 		"canceled":               {op: canceledOperation(), safe: true},
 		"revoked":                {op: driver.Operation{Status: driver.Revoked, SettledBy: "nina"}, safe: true},
 
 		"unsent":                {op: driver.Operation{Status: driver.Admitted}},
-		"succeeded":             {op: driver.Operation{Status: driver.Succeeded, Standing: 1}},
-		"an operator's failure": {op: driver.Operation{Status: driver.Failed, Standing: 1, SettledBy: "nina"}},
-		"marked":                {op: driver.Operation{Status: driver.Failed, Standing: 1, Marks: driver.Mismatched}},
+		"succeeded":             {op: driver.Operation{Status: driver.Succeeded, Permits: 1}},
+		"an operator's failure": {op: driver.Operation{Status: driver.Failed, Permits: 1, SettledBy: "nina"}},
+		"marked":                {op: driver.Operation{Status: driver.Failed, Permits: 1, Marks: driver.Mismatched}},
 		"in doubt":              {op: InDoubt(declinedOperation())},
 		"imported":              {op: importInto(nil, exportedAs(driver.Failed)).Next},
 	} {
@@ -88,7 +88,7 @@ func TestDeclineDoesntCoverAnImportedFailureThatMayStillRun(t *testing.T) { // [
 		{listed: exportedAs(driver.Failed), safe: true},
 		{listed: exportedAs(driver.Revoked), safe: true},
 	} {
-		calling := driver.Operation{Status: driver.Admitted, Fence: 1, Standing: 1, Permitted: 1}
+		calling := driver.Operation{Status: driver.Admitted, Fence: 1, Permits: 1, Permitted: 1}
 		op := importInto(&calling, c.listed).Next
 		if importInto(&op, c.listed).Write {
 			t.Errorf("a second import of %+v changes the operation", c.listed)
@@ -107,7 +107,7 @@ func TestDeclineDoesntCoverAnotherActionUnderItsID(t *testing.T) { // [X4]
 		listed := exportedAs(status)
 		op := driver.Operation{
 			Use: listed.Use, Intent: driver.Intent{Kind: "other"}, Caller: listed.Caller,
-			Status: driver.Admitted, Fence: 1, Standing: 1, Permitted: 1,
+			Status: driver.Admitted, Fence: 1, Permits: 1, Permitted: 1,
 		}
 		unused := driver.Known{Request: &driver.Request{Use: op.Use, Intent: op.Intent, For: op.Caller}}
 		if Import(&driver.Identity{}, unused, listed, "olga").Write {

@@ -209,7 +209,7 @@ func TestReadObservedCaller(t *testing.T) {
 func TestLateOutcomeAddsNoProviderTextToAnErasedOperation(t *testing.T) {
 	for _, status := range []driver.Status{driver.Failed, driver.Succeeded} {
 		for outcomeType := range rules.OutcomeAbsent + 1 {
-			op := driver.Operation{Status: status, Standing: 1, Erased: []byte("hashes")}
+			op := driver.Operation{Status: status, Permits: 1, Erased: []byte("hashes")}
 			out := rules.Outcome{Type: outcomeType, Reason: "card 4242 is closed"}
 			reported, _ := rules.Report(op, rules.Owner{Fence: 1}, out, 0, time.Time{})
 			for source, change := range map[string]driver.Change{

@@ -27,7 +27,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 		out rules.OutcomeType, after time.Duration, status driver.Status, permits int, mayStillRun bool,
 	) string {
 		o := owned
-		o.Status, o.Standing = status, permits
+		o.Status, o.Permits = status, permits
 		_, err := rules.Resolve(o,
 			rules.Resolution{Outcome: rules.Outcome{Type: out}, MayStillRun: mayStillRun}, startTime.Add(after))
 		return driver.ReasonOf(err)
@@ -46,7 +46,7 @@ func TestPermitTakeOverAndResolveCheckPreconditions(t *testing.T) {
 		"the owner calls":                            {permit(by, 0, noChange), ""},
 		"the owner calls when its lease ends":        {permit(by, time.Minute, noChange), rules.ReasonNotOwner},
 		"the owner calls when the call window ends":  {permit(by, 0, func(o *driver.Operation) { o.CallBy = startTime }), rules.ReasonCallWindow},
-		"C-D10 the owner calls while a call stands":  {permit(by, 0, func(o *driver.Operation) { o.Standing = 1 }), rules.ReasonNotIdempotent},
+		"C-D10 the owner calls while a call stands":  {permit(by, 0, func(o *driver.Operation) { o.Permits = 1 }), rules.ReasonNotIdempotent},
 		"an owner from before a restore calls":       {permit(restored, 0, noChange), rules.ReasonNotOwner},                                           // [A12]
 		"the owner calls in a conflict":              {permit(by, 0, func(o *driver.Operation) { o.Status = driver.Conflict }), rules.ReasonNotOwner}, // [M8]
 		"C-D2 recovery, while the lease is live":     {takeOver(time.Minute-1, driver.Admitted, -time.Minute), "skipped"},

@@ -8,7 +8,7 @@ import (
 )
 
 // This file supports two limits on approval requests: the auto-approval quota (per_day), and the number of pending
-// requests under one rule (max_waiting). Package driver calls a quota a Count, and a quota slot a Place.
+// requests under one rule (max_waiting).
 
 const (
 	// MaxQuotaSlots is the maximum number of slots in a quota. MongoDB stores all slots of a quota in one document.
@@ -20,11 +20,11 @@ const (
 
 // CheckQuotaSlot validates a request for a quota slot, without checking whether a slot is available. It returns
 // ErrInvalid if the quota's size or period is out of range, and ErrMisconfigured if p is for another store.
-func CheckQuotaSlot(p driver.Place, storeID [16]byte) error {
+func CheckQuotaSlot(p driver.QuotaSlot, storeID [16]byte) error {
 	switch {
-	case p.Most < 1 || p.Most > MaxQuotaSlots:
+	case p.Limit < 1 || p.Limit > MaxQuotaSlots:
 		return driver.Errorf(driver.ErrInvalid,
-			"a quota must have 1 to %d slots, but this one has %d", MaxQuotaSlots, p.Most)
+			"a quota must have 1 to %d slots, but this one has %d", MaxQuotaSlots, p.Limit)
 	case p.Period <= 0:
 		return driver.Errorf(driver.ErrInvalid, "a quota's period must be positive, but this one is %v", p.Period)
 	case p.StoreID != storeID: // [A1]
@@ -32,14 +32,6 @@ func CheckQuotaSlot(p driver.Place, storeID [16]byte) error {
 			"the quota belongs to another store, so no slot was consumed; restart the instance")
 	}
 	return nil
-}
-
-// QuotasDisabledError returns the error for requesting a quota slot before RequireCounting was called. Until then,
-// older versions can still use the store, and they auto-approve without consuming a slot.
-func QuotasDisabledError() error {
-	return driver.Errorf(driver.ErrMisconfigured,
-		"versions of Pawl that don't enforce quotas can still use the store, so no slot was consumed; "+
-			"restart the instance, or call RequireCounting")
 }
 
 // SameRule reports whether two approval requests have the same kind, and were last submitted under the same rule.

@@ -11,7 +11,7 @@ import (
 // ReasonForCaller returns the reason of op that clients get. To them, Admitted with a reason means that nothing has
 // run. A restored backup can still have such a reason, although the action may have been called since [A12].
 func ReasonForCaller(op driver.Operation) string {
-	if op.Status == driver.Admitted && op.Standing > 0 {
+	if op.Status == driver.Admitted && op.Permits > 0 {
 		return ""
 	}
 	return op.Reason

@@ -147,7 +147,7 @@ func (w *fixture) measure() (costs []cost) {
 // takeNotifications claims a batch of operation notifications for an hour, and returns its size.
 func (w *fixture) takeNotifications() int {
 	events := []string{driver.EventWaiting, driver.EventDuplicateSuspected, driver.EventSettled}
-	taken, err := w.store.(driver.Notifier).TakeNotices(w.t.Context(), events, 16, time.Hour)
+	taken, err := w.store.TakeNotices(w.t.Context(), events, 16, time.Hour)
 	must.Succeed(w.t, err)
 	return len(taken)
 }

@@ -19,7 +19,7 @@ func TestPageAboutStores(t *testing.T) {
 		}
 		if declared.name != "driver.Store" && declared.name != "driver.Writer" {
 			if !strings.Contains(page, "\n| `"+strings.TrimPrefix(declared.name, "driver.")+"` |") {
-				t.Errorf("the page doesn't say what is lost without %s; add a row", declared.name)
+				t.Errorf("the page doesn't describe %s; add a row", declared.name)
 			}
 			continue
 		}

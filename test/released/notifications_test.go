@@ -38,7 +38,7 @@ func (v versions) testSharedNotifications(t *testing.T, store string) {
 		await(t, "all webhooks have arrived", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return len(got) >= len(want) && len(must.Value(direct.(driver.Notifier).Notices(t.Context(), 1))) == 0
+			return len(got) >= len(want) && len(must.Value(direct.Notices(t.Context(), 1))) == 0
 		})
 	}
 	var tasks []response

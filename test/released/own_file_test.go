@@ -27,6 +27,7 @@ func (v versions) testOwnFile(t *testing.T) {
 	for _, block := range regexp.MustCompile("```sh\n([^`]*app.db[^`]*)```").FindAllStringSubmatch(page, -1) {
 		output(t, command(t, dir, "sh", "-c", block[1]))
 	}
+	output(t, command(t, dir, v.current, "migrate", "--store", "sqlite:pawl.db"))
 	output(t, command(t, dir, v.current, "invalidate-grants", "--store", "sqlite:pawl.db"))
 	output(t, command(t, dir, v.current, pay("pawl.db")...))
 	for _, binary := range []string{v.released, v.current} {

@@ -2,11 +2,9 @@ package released
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,27 +69,9 @@ func restore(t *testing.T, dsn, dump string) {
 }
 
 // rows returns the grants, operations, and log entries as the database has them.
-func rows(t *testing.T, engine, dsn, prefix string) (all []string) {
-	db, err := sql.Open(engine, dsn)
-	must.Succeed(t, err)
-	defer db.Close()
-	for _, table := range []string{"grants", "operations", "entries"} {
-		result, err := db.QueryContext(t.Context(), "SELECT * FROM "+prefix+table)
-		must.Succeed(t, err)
-		columns, err := result.Columns()
-		must.Succeed(t, err)
-		values, targets := make([]sql.NullString, len(columns)), make([]any, len(columns))
-		for i := range values {
-			targets[i] = &values[i]
-		}
-		for result.Next() {
-			must.Succeed(t, result.Scan(targets...))
-			all = append(all, fmt.Sprint(table, values))
-		}
-		must.Succeed(t, result.Err())
-	}
-	slices.Sort(all)
-	return all
+func rows(t *testing.T, driverName, dsn, prefix string) []string {
+	tables := fmt.Sprintf("VALUES ('%[1]sgrants'), ('%[1]soperations'), ('%[1]sentries')", prefix)
+	return dumpTables(t, driverName, dsn, tables)
 }
 
 type credit struct {

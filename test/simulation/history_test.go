@@ -62,7 +62,7 @@ func describeOperation(op *driver.Operation) string {
 	if op == nil {
 		return "no row"
 	}
-	return fmt.Sprintf("%v, owner %d, %d permits, reason %q", op.Status, op.Takeovers+1, op.Standing, op.Reason)
+	return fmt.Sprintf("%v, owner %d, %d permits, reason %q", op.Status, op.Takeovers+1, op.Permits, op.Reason)
 }
 
 func describeError(err error) string {

@@ -205,7 +205,7 @@ func (o *order) evidence(faultLog *timeline) string {
 	fmt.Fprintf(&b, "%s\noperation %s was admitted at %s: %s, %q, fence %d, permitted %d, standing %d",
 		o.formatHistory(),
 		row.ID, row.CreatedAt.Local().Format(clockFormat),
-		row.Status, row.Reason, row.Fence, row.Permitted, row.Standing)
+		row.Status, row.Reason, row.Fence, row.Permitted, row.Permits)
 	end := row.CreatedAt
 	for _, e := range record.Log {
 		end = e.At

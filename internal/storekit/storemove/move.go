@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// ReservedVersion is the schema version of a PostgreSQL store whose rows haven't arrived yet. No version of Pawl
+// ReservedVersion is the format of a PostgreSQL store whose rows haven't arrived yet. No version of Pawl
 // supports it, so no instance can use the store, or create an empty one in its place [A15].
 const ReservedVersion = math.MaxInt32
 

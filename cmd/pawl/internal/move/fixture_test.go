@@ -69,7 +69,7 @@ func newOperation(s driver.Store, key string) driver.NewOperation {
 		Caller:     driver.Caller{Principal: "alice"},
 		Terms:      driver.TermsNone,
 		CallWindow: time.Hour,
-		Permission: true,
+		WithPermit: true,
 	}
 	copy(n.ID[:], key)
 	return n
@@ -86,7 +86,7 @@ func (f *fixture) admit(s driver.Store, n driver.NewOperation) driver.Operation 
 
 func (f *fixture) settle(s driver.Store, op driver.Operation, result []byte) {
 	f.Helper()
-	ok, err := s.(driver.Reporter).Report(f.Context(), driver.Report{
+	ok, err := s.Report(f.Context(), driver.Report{
 		ID: op.ID, Fence: op.Fence, OwnedSince: op.OwnedSince, Status: driver.Succeeded, Result: result,
 	})
 	if err != nil || !ok {

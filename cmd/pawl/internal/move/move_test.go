@@ -152,7 +152,7 @@ func TestMoveSendsEachUndeliveredNotificationOnce(t *testing.T) {
 	if diff := cmp.Diff(want, sent); diff != "" {
 		t.Errorf("the notifications after the move (-want +got):\n%s", diff)
 	}
-	must.Succeed(f, moved.(driver.Pacer).ChangePace(t.Context(), "chat", func(state string, _ time.Time) string {
+	must.Succeed(f, moved.ChangePace(t.Context(), "chat", func(state string, _ time.Time) string {
 		if state != "paused" {
 			t.Errorf("the chat's rate limit is %q", state)
 		}
