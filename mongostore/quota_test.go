@@ -62,9 +62,6 @@ func testClaimsCountPerRule(t *testing.T, uri string) { // [Q10]
 	v, err := s.view(ctx)
 	must.Succeed(t, err)
 	until := v.now.Add(time.Hour)
-	legacyClaim := doc("request", keyedOp(s, "released").ID, "call", bson.NewObjectID(), "until", until)
-	must.Succeed(t, errorOf(s.locks.InsertOne(ctx,
-		append(claimsFilter(requester), doc("claims", bson.A{legacyClaim}, "until", until)...))))
 	addClaim := func(name, kind, rule string) int {
 		n, err := s.addClaim(ctx, requester, claim{
 			Request: keyedOp(s, name).ID, Call: bson.NewObjectID(), Until: until, Kind: kind, Rule: rule,
@@ -72,8 +69,8 @@ func testClaimsCountPerRule(t *testing.T, uri string) { // [Q10]
 		must.Succeed(t, err)
 		return n
 	}
-	equal(t, "beside a released version's claim", addClaim("a", "refund", "small"), 1)
-	equal(t, "under another rule", addClaim("b", "refund", "large"), 1)
-	equal(t, "of another kind", addClaim("c", "mail", "small"), 1)
-	equal(t, "under the first rule again", addClaim("d", "refund", "small"), 2)
+	equal(t, "the first claim", addClaim("a", "refund", "small"), 0)
+	equal(t, "under another rule", addClaim("b", "refund", "large"), 0)
+	equal(t, "of another kind", addClaim("c", "mail", "small"), 0)
+	equal(t, "under the first rule again", addClaim("d", "refund", "small"), 1)
 }

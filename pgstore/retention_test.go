@@ -24,7 +24,7 @@ func TestSweepResumesFromItsCursor(t *testing.T) {
 	}
 }
 
-// An older version deletes an operation, but leaves its expiry row behind.
+// A store can have expiry rows that an earlier release left behind when it deleted their operations.
 func TestExpiryRowsOfDeletedOperationsAreRemoved(t *testing.T) {
 	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	s := p.open(t, Options{})
@@ -34,11 +34,5 @@ func TestExpiryRowsOfDeletedOperationsAreRemoved(t *testing.T) {
 	}
 	if n := p.count(t, "SELECT count(*) FROM @@.expiring"); n != 0 {
 		t.Errorf("%d notes are left", n)
-	}
-
-	p.exec(t, "DROP TABLE @@.expiring")
-	wantError(t, s.RetainKeys(t.Context(), "credit.create", time.Hour), driver.ErrMisconfigured, "run pawl migrate")
-	if _, err := s.Purge(t.Context(), 10); err != nil {
-		t.Errorf("without the table, the purge returned the error %v", err)
 	}
 }

@@ -141,7 +141,7 @@ func (v versions) testMigration(t *testing.T, state storeState, ownerURL, appURL
 			t.Errorf("with 5 quota slots left, the responses by status (-want +got):\n%s", diff)
 		}
 	}
-	held := newer.sendAttempt("1", "alice", "/v1/tasks", keyRequest("sms.send", "new", `"start": true`))
+	held := newer.send("/v1/tasks", keyRequest("sms.send", "new", `"start": true`))
 	if isHeld := held.code != http.StatusCreated; isHeld != (state == withPause) {
 		t.Errorf("a new action of the kind that can be paused gets %v", held)
 	}
@@ -221,6 +221,9 @@ func dumpStore(t *testing.T, store string) (rows []string) {
 	cursor := must.Value(client.Database(database).Collection("pawl").Find(t.Context(), bson.D{}))
 	must.Succeed(t, cursor.All(t.Context(), &documents))
 	for _, document := range documents {
+		if document[0].Value == "probe" { // each Open writes it
+			continue
+		}
 		if document[0].Value != "settings" {
 			rows = append(rows, document.String())
 			continue

@@ -31,7 +31,9 @@ func (v versions) testSharedNotifications(t *testing.T, store string) {
 	dir := deploy(t, v.released, store, plainConfig)
 	write(t, dir, "notify.secret", "whsec_"+strings.Repeat("QUJD", 8))
 	write(t, dir, "pawl.yaml", read(t, dir, "pawl.yaml")+fmt.Sprintf(notify, receiver.URL))
-	older, newer := serve(t, v.released, dir), serve(t, v.current, dir)
+	older := serve(t, v.released, dir)
+	v.migrate(t, dir)
+	newer := serve(t, v.current, dir)
 
 	direct := enginetest.Open(t, store)
 	awaitAll := func() { // also until each delivery is saved, because a sender that stops before that repeats it

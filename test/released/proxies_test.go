@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
@@ -238,8 +239,9 @@ func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, seeded to
 
 // testProxies runs a proxy of each version on a server of the other version. All share one store.
 func (v versions) testProxies(t *testing.T) {
-	dir := deploy(t, v.released, "sqlite:pawl.db", approvalsConfig)
+	dir := deploy(t, v.released, enginetest.Postgres.NewURL(t), approvalsConfig)
 	releasedServer := serve(t, v.released, dir)
+	v.migrate(t, dir)
 	currentServer := serve(t, v.current, dir)
 	released := startProxy(t, v.released, dir, "PAWL_SERVER="+currentServer.url, "PAWL_TOKEN="+bearer)
 	current := startProxy(t, v.current, dir, "PAWL_SERVER="+releasedServer.url, "PAWL_TOKEN="+bearer)

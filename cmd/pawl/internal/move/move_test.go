@@ -160,6 +160,16 @@ func TestMoveSendsEachUndeliveredNotificationOnce(t *testing.T) {
 	}))
 }
 
+func TestMoveKeepsPauses(t *testing.T) {
+	f := newFixture(t)
+	must.Succeed(t, admin.Pause(t.Context(), f.file, "paused.kind", "why"))
+	must.Succeed(t, f.run())
+	paused := must.Value(enginetest.Open(t, f.to.URL).Paused(t.Context()))
+	if len(paused) != 1 || paused[0].Kind != "paused.kind" {
+		t.Errorf("after the move, the paused kinds are %v", paused)
+	}
+}
+
 func TestRejectedMoveLeavesFileUsable(t *testing.T) {
 	for want, prepare := range map[string]func(*fixture){
 		"already has a store": func(f *fixture) { enginetest.Open(f.T, f.to.URL) },
@@ -172,8 +182,7 @@ func TestRejectedMoveLeavesFileUsable(t *testing.T) {
 			n.Lease = time.Hour
 			f.admit(f.file, n)
 		},
-		"run pawl resume": func(f *fixture) { must.Succeed(f, admin.Pause(f.Context(), f.file, "paused.kind", "why")) },
-		"pawl_budgets":    func(f *fixture) { f.execInFile("CREATE TABLE pawl_budgets (amount)") },
+		"pawl_budgets": func(f *fixture) { f.execInFile("CREATE TABLE pawl_budgets (amount)") },
 		"ClockStepBound": func(f *fixture) {
 			f.execInFile("UPDATE pawl_operations SET created_at = created_at + 3600000000")
 		},
