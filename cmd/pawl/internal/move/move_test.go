@@ -165,7 +165,7 @@ func TestMoveKeepsPauses(t *testing.T) {
 	must.Succeed(t, admin.Pause(t.Context(), f.file, "paused.kind", "why"))
 	must.Succeed(t, f.run())
 	paused := must.Value(enginetest.Open(t, f.to.URL).Paused(t.Context()))
-	if len(paused) != 1 || paused[0].Kind != "paused.kind" {
+	if len(paused) != 1 || paused[0] != "paused.kind" {
 		t.Errorf("after the move, the paused kinds are %v", paused)
 	}
 }
