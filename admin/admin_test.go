@@ -121,7 +121,7 @@ func TestRetainKeysEnforcesLimits(t *testing.T) {
 		}
 	}
 	retain(s, "mail.send", -time.Hour, driver.ErrInvalid)
-	for i := range 100 {
+	for i := range 99 { // the middleware has the hundredth
 		retain(s, fmt.Sprint("kind-", i), time.Hour, "")
 	}
 	retain(s, "mail.send", time.Hour, driver.ErrInvalid)

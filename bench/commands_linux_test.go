@@ -37,7 +37,7 @@ type burstCounts struct{ failedCommands, actions, failedActions int }
 // runBurst runs commands in parallel on a new store, and adds the results to total.
 func runBurst(b *testing.B, binary string, commands int, total *burstCounts) {
 	path := filepath.Join(b.TempDir(), "pawl.db")
-	store := must.Value(sqlitestore.Open(b.Context(), path, nil))
+	store := must.Value(sqlitestore.Create(b.Context(), path, nil))
 	defer func() { must.Succeed(b, store.Close()) }()
 	gate := must.Value(pawl.New(b.Context(), store, nil))
 	defer func() { must.Succeed(b, gate.Close()) }()

@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/pgstore"
@@ -80,7 +81,7 @@ func database(tb testing.TB, server *pgtest.Server) string {
 
 func postgresGate(tb testing.TB, dsn string, o pgstore.Options) *bench.Pawl {
 	o.Logger = bench.WarningLogger()
-	s, err := pgstore.Open(tb.Context(), dsn, &o)
+	s, err := opentest.OpenOrCreate(tb.Context(), pgstore.Open, pgstore.Create, dsn, &o)
 	return newGate(tb, s, err)
 }
 
@@ -158,7 +159,7 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 	refused := postgresGate(tb, database(tb, server), pgstore.Options{}).RejectionWorkload()
 	again.subjects = append(again.subjects, retrySubject(refused, "Pawl, a retried rejection"), refused)
 
-	file, err := sqlitestore.Open(tb.Context(), filepath.Join(diskTempDir(tb), "pawl.db"), nil)
+	file, err := sqlitestore.Create(tb.Context(), filepath.Join(diskTempDir(tb), "pawl.db"), nil)
 	sqlite := newGate(tb, file, err)
 	inMemory, err := memstore.New(nil)
 	memory := newGate(tb, inMemory, err)

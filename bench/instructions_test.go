@@ -16,6 +16,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 )
@@ -45,7 +46,7 @@ func instructions(tb testing.TB, server *pgtest.Server, pooled bool,
 	if pooled {
 		dsn = server.Pooler(tb, dsn, "default_pool_size = 1")
 	}
-	store, err := pgstore.Open(ctx, dsn, &pgstore.Options{Logger: nopLogger()})
+	store, err := opentest.OpenOrCreate(ctx, pgstore.Open, pgstore.Create, dsn, &pgstore.Options{Logger: nopLogger()})
 	must.Succeed(tb, err)
 	defer store.Close()
 	p, err := bench.NewWith(ctx, store, &pawl.Config{Logger: nopLogger(), Passive: true}) // recovery would count too

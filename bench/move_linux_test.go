@@ -32,7 +32,7 @@ store: sqlite:pawl.db
 credentials: {app: {token_file: unused.token, principal: app, rights: [execute]}}
 approvals: [{kind: refund, free: true}]`
 	must.Succeed(b, os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
-	pawl("migrate")
+	pawl("migrate", "--create")
 	pawl("ask", "ticket-1", "--for", "alice", "--kind", "refund", "--details", `{"amount":"5.00","currency":"USD"}`)
 	pawl("run", "--grant", "ticket-1", "--for", "alice", "--", "/bin/true")
 	path := filepath.Join(dir, "pawl.db")

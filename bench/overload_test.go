@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/mongostore"
@@ -62,7 +63,7 @@ func openSlowMemory() (driver.Store, error) {
 
 func openSQLite(tb testing.TB, limited bool) (driver.Store, error) {
 	path := filepath.Join(diskTempDir(tb), "pawl.db")
-	store, err := sqlitestore.Open(tb.Context(), path, &sqlitestore.Options{Logger: nopLogger()})
+	store, err := opentest.OpenOrCreate(tb.Context(), sqlitestore.Open, sqlitestore.Create, path, &sqlitestore.Options{Logger: nopLogger()})
 	if err == nil && limited {
 		contendForWriteLock(tb, path)
 	}
@@ -78,7 +79,7 @@ func openPostgres(tb testing.TB, limited bool) (driver.Store, error) {
 		throttledProxy(tb, "unix", filepath.Join(dir, socket), filepath.Join(socketDir(tb, server), socket))
 		dsn = pgtest.EditDSN(dsn, "", "host="+dir)
 	}
-	return pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: nopLogger()})
+	return opentest.OpenOrCreate(tb.Context(), pgstore.Open, pgstore.Create, dsn, &pgstore.Options{Logger: nopLogger()})
 }
 
 func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
@@ -88,7 +89,7 @@ func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
 		address = throttledProxy(tb, "tcp", "127.0.0.1:0", address)
 	}
 	uri := "mongodb://" + address + "/bench?directConnection=true"
-	return mongostore.Open(tb.Context(), uri, &mongostore.Options{Logger: nopLogger()})
+	return opentest.OpenOrCreate(tb.Context(), mongostore.Open, mongostore.Create, uri, &mongostore.Options{Logger: nopLogger()})
 }
 
 // load returns callers on a new store, and a function that closes it.

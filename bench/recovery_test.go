@@ -18,7 +18,7 @@ import (
 // measureStalledRecovery measures how fast recovery finishes operations whose process died before the provider call.
 // The baseline is the rate of complete operations with 64 callers, measured before and after.
 func measureStalledRecovery(tb testing.TB, server *pgtest.Server, count int) []string {
-	s, err := pgstore.Open(tb.Context(), database(tb, server), &pgstore.Options{Logger: bench.WarningLogger()})
+	s, err := pgstore.Create(tb.Context(), database(tb, server), &pgstore.Options{Logger: bench.WarningLogger()})
 	must.Succeed(tb, err)
 	progress("recovery of %d operations", count)
 	must.Succeed(tb, bench.Each(tb.Context(), 0, count, func(ctx context.Context, n int) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/bench"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/service"
@@ -40,7 +41,7 @@ func (billing) Perform(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, 
 type askedKey struct{}
 
 func openStore(tb testing.TB, dsn string) *pgstore.Store {
-	s, err := pgstore.Open(tb.Context(), dsn, &pgstore.Options{Logger: bench.WarningLogger()})
+	s, err := opentest.OpenOrCreate(tb.Context(), pgstore.Open, pgstore.Create, dsn, &pgstore.Options{Logger: bench.WarningLogger()})
 	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })
 	return s

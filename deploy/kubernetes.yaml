@@ -40,7 +40,7 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow # otherwise, no node can be drained while the store is down
   selector: {matchLabels: {app: pawl}}
 ---
-# Run this job manually. An automatic migration could replace a lost store with an empty store.
+# Run this job before each upgrade of the servers. It fails if there is no store.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: pawl-migrate}
@@ -58,6 +58,30 @@ spec:
             - name: pawl
               image: pawl
               args: [migrate]
+              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+              volumeMounts: [{name: pawl, mountPath: /etc/pawl, readOnly: true}]
+          volumes: [{name: pawl, secret: {secretName: pawl, defaultMode: 0440}}]
+---
+# Run this job once, by hand, when you set up Pawl. It fails if the store exists. Never run it automatically, or ignore
+# its error: it would replace a lost store with an empty one, in which every action can run again.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: pawl-create}
+spec:
+  suspend: true
+  schedule: "@yearly"
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      template:
+        spec:
+          automountServiceAccountToken: false
+          restartPolicy: Never
+          securityContext: {runAsNonRoot: true, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+          containers:
+            - name: pawl
+              image: pawl
+              args: [migrate, --create]
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               volumeMounts: [{name: pawl, mountPath: /etc/pawl, readOnly: true}]
           volumes: [{name: pawl, secret: {secretName: pawl, defaultMode: 0440}}]

@@ -34,7 +34,7 @@ func openLoggingSQLite(t *testing.T, name string, log *strings.Builder) database
 	path := filepath.Join(t.TempDir(), name)
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	options := sqlitestore.Options{Timings: timingstest.LongTransactions(), Logger: logger}
-	store := must.Value(sqlitestore.Open(t.Context(), path, &options))
+	store := must.Value(sqlitestore.Create(t.Context(), path, &options))
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	db := open(t, path)
 	db.inTx = InTx[*sqlitestore.Tx](loggingGate(t, store, log), callerOf, nil)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/pgstore"
@@ -35,7 +36,7 @@ type database struct {
 func open(t *testing.T, address string) database {
 	generous := timingstest.Generous(timings.Timings{})
 	if strings.HasSuffix(address, ".db") {
-		store, err := sqlitestore.Open(t.Context(), address, &sqlitestore.Options{Timings: generous})
+		store, err := opentest.OpenOrCreate(t.Context(), sqlitestore.Open, sqlitestore.Create, address, &sqlitestore.Options{Timings: generous})
 		must.Succeed(t, err)
 		t.Cleanup(func() { must.Succeed(t, store.Close()) })
 		return database{
@@ -48,7 +49,7 @@ func open(t *testing.T, address string) database {
 			},
 		}
 	}
-	store, err := pgstore.Open(t.Context(), address,
+	store, err := opentest.OpenOrCreate(t.Context(), pgstore.Open, pgstore.Create, address,
 		&pgstore.Options{Timings: generous, Logger: slog.New(slog.DiscardHandler)})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
@@ -228,7 +229,7 @@ func TestDyingProcess(t *testing.T) {
 }
 
 func TestSlowTransactionRollsBackWith503(t *testing.T) {
-	store, err := sqlitestore.Open(t.Context(), filepath.Join(t.TempDir(), "pawl.db"),
+	store, err := sqlitestore.Create(t.Context(), filepath.Join(t.TempDir(), "pawl.db"),
 		&sqlitestore.Options{Timings: timings.Timings{AdmissionBound: 2 * time.Second}})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })

@@ -35,7 +35,7 @@ func TestAdvanceRecoversAndPurges(t *testing.T) {
 	for _, step := range []struct {
 		by   time.Duration
 		want error
-	}{{0, pawl.ErrPending}, {time.Second, nil}, {89 * 24 * time.Hour, nil}, {48 * time.Hour, pawl.ErrNotFound}} {
+	}{{0, pawl.ErrPending}, {time.Second, nil}, {3649 * 24 * time.Hour, nil}, {48 * time.Hour, pawl.ErrNotFound}} {
 		gate.Advance(step.by)
 		if _, err := gate.Status(t.Context(), r); !errors.Is(err, step.want) {
 			t.Errorf("after %v more: got %v, want %v", step.by, err, step.want)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -115,12 +116,12 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 	rename := func(from, to string) {
 		server.Exec(t, "ALTER DATABASE "+pgx.Identifier{from}.Sanitize()+" RENAME TO "+pgx.Identifier{to}.Sanitize())
 	}
-	wantError(t, Migrate(t.Context(), dsn("shop"), nil), "")
+	wantError(t, opentest.Close(Create(t.Context(), dsn("shop"), nil)), "")
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 	for _, stray := range " \t\r\n\"'”\u00a0\u200b\ufeff" {
 		form, character := pick("%[1]s%[2]c", "%[2]c%[1]s", "%[2]c%[1]s%[2]c"), fmt.Sprintf("%U", stray)
-		wantError(t, Migrate(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)}),
+		wantError(t, opentest.Close(Create(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)})),
 			driver.ErrMisconfigured, character)
 		// libpq ignores a last space.
 		if err := Migrate(t.Context(), dsn("shop")+"&sslmode=disable"+string(stray), nil); err != nil {
@@ -132,7 +133,7 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 			continue // not every server allows them in the name of a database
 		}
 		rename("shop", saved)
-		wantError(t, Migrate(t.Context(), dsn(saved), &Options{Schema: "empty"}), driver.ErrMisconfigured,
+		wantError(t, opentest.Close(Create(t.Context(), dsn(saved), &Options{Schema: "empty"})), driver.ErrMisconfigured,
 			"has no store", character)
 		wantError(t, Migrate(t.Context(), dsn(saved), nil), "")
 		facts, err := Inspect(t.Context(), dsn(saved), nil)

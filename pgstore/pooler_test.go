@@ -96,7 +96,7 @@ func TestCase_CA15_Refused(t *testing.T) {
 	major := pgtest.NewestVersion(t)
 	server := pgtest.SharedServer(t, major)
 	dsn := server.Database(t)
-	_, err := Open(t.Context(), server.Pooler(t, dsn, "pool_mode = statement"), nil)
+	_, err := Create(t.Context(), server.Pooler(t, dsn, "pool_mode = statement"), nil)
 	wantError(t, err, driver.ErrMisconfigured, "use the pool mode transaction or session")
 	_, err = Open(t.Context(), pgtest.EditDSN(server.Pooler(t, dsn), "", "synchronous_commit=on"), nil)
 	wantError(t, err, driver.ErrMisconfigured, "unsupported startup parameter: synchronous_commit")

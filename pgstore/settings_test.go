@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -110,7 +111,7 @@ func TestCase_CA22_EachSetting(t *testing.T) {
 // checkSetting opens a store and uses it beside another one, or checks that Open names the setting.
 func (p *fixture) checkSetting(t *testing.T, what, name string, baseline *Store, refused map[string]bool, dsn string) {
 	t.Helper()
-	s, err := Open(t.Context(), dsn, &Options{Schema: p.schema})
+	s, err := opentest.OpenOrCreate(t.Context(), Open, Create, dsn, &Options{Schema: p.schema})
 	if err != nil {
 		if driver.ClassOf(err) != driver.ErrMisconfigured || !strings.Contains(err.Error(), strings.ToLower(name)) {
 			t.Errorf("%s: Open returned %v", what, err)

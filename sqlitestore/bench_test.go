@@ -15,7 +15,7 @@ import (
 func BenchmarkOperation(b *testing.B) {
 	for _, callers := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) {
-			s, err := Open(b.Context(), filepath.Join(b.TempDir(), "pawl.db"), nil)
+			s, err := Create(b.Context(), filepath.Join(b.TempDir(), "pawl.db"), nil)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
 
@@ -22,7 +23,7 @@ func tasks() map[string]func(context.Context, task) error {
 // openOnce opens the store, creating it if necessary, and prints its realm.
 func openOnce(ctx context.Context, spec task) error {
 	awaitStart()
-	s, err := Open(ctx, spec.Path, &Options{Timings: spec.Timings})
+	s, err := opentest.OpenOrCreate(ctx, Open, Create, spec.Path, &Options{Timings: spec.Timings})
 	if err != nil {
 		return err
 	}

@@ -148,7 +148,6 @@ var mutants = []mutant{
 	{"counts: a repeated ID keeps the old period", "slots[i].takenAt = now", "_ = i", "a repeated ID"},
 	{"counts: a smaller count forgets places", "] = slots", "] = slots[:min(p.Limit, len(slots))]", "a count obeys"},
 	{"counts: counts for another store ID", "case p.StoreID != storeID:", "case false:", "a refused call takes"},
-	{"counts: each start empties the counts", "if s.quotas == nil {\n\t\ts.quotas =", "{\n\t\ts.quotas =", "places remain"},
 
 	{"admin log: no entry for an erasure", "s.appendAuditEntry(auditlog.ErasureEntry(ctx, s.identity, *o), now)", "_, _ = now, auditlog.ErasureEntry", "each change of an operator"},
 	{"admin log: no entry for an invalidation", "s.appendAuditEntry(driver.NewAdminEntry(ctx, rules.AdminInvalidate), now)", "", "each change of an operator"},

@@ -62,13 +62,13 @@ pawl_store_up{realm="shop"} 1
 		retained := gate.Store().Identity().Timings.RetainOperations
 		time.Sleep(retained + time.Minute - storeCacheTTL + 1)
 		wantState(`
-pawl_operations_not_pending_oldest_seconds{realm="shop"} 7.77606e+06
+pawl_operations_not_pending_oldest_seconds{realm="shop"} 3.1536006e+08
 pawl_operations_open{realm="shop"} 1
-pawl_operations_open_oldest_seconds{realm="shop"} 7.77606e+06
+pawl_operations_open_oldest_seconds{realm="shop"} 3.1536006e+08
 pawl_operations_pending_oldest_seconds{realm="shop"} 0
 pawl_operations_stalled{realm="shop"} 1
 pawl_operations_waiting{realm="shop"} 1
-pawl_operations_waiting_oldest_seconds{realm="shop"} 7.77612e+06
+pawl_operations_waiting_oldest_seconds{realm="shop"} 3.1536012e+08
 pawl_purge_lag_seconds{realm="shop"} 60
 pawl_store_problems{realm="shop"} 0
 pawl_store_up{realm="shop"} 1

@@ -38,7 +38,7 @@ func TestFilledDerivesDefaults(t *testing.T) {
 			"AdmissionBound": 5 * s, "ReplicationWaitBound": 5 * s, "ClockStepBound": 5 * s,
 			"ExecutionLease": 31 * s, "RecoveryLease": 41 * s, "CallWindow": 10 * time.Minute,
 			"AdmissionLeeway": 5 * s, "IssueSkew": 5 * s, "PurgeMargin": 30 * s,
-			"MaxGrantLifetime": 30 * day, "RetainOperations": 90 * day,
+			"MaxGrantLifetime": 30 * day, "RetainOperations": 3650 * day,
 		}},
 		"a slow provider": {
 			set: Timings{CallTimeout: 200 * s},
@@ -56,7 +56,6 @@ func TestFilledDerivesDefaults(t *testing.T) {
 			set:  Timings{CallTimeout: s, ReplicationWaitBound: None, ClockStepBound: None},
 			want: values{"ClockStepBound": 0, "ExecutionLease": 12 * s, "FirstCallWithin": 600 * time.Millisecond},
 		},
-		"long grants": {set: Timings{MaxGrantLifetime: 100 * day}, want: values{"RetainOperations": 100*day + 40*s}},
 		"a derived value that is set": {
 			set:  Timings{ExecutionLease: time.Hour},
 			want: values{"ExecutionLease": time.Hour, "RecoveryLease": 41 * s, "CallWindow": 2 * (time.Hour + 42*s)},
@@ -209,6 +208,16 @@ func TestAgreedTimings(t *testing.T) {
 		_, err := Agreed{"LeaseMargin": s, "CallTimeout": s, "Unknown": s}.Timings()
 		if err == nil || !strings.Contains(err.Error(), `"CallTimeout"`) {
 			t.Fatalf("got %v, want an error about the first name", err)
+		}
+	}
+}
+
+// A program that relies on an earlier deletion must not start on a store that keeps its data longer.
+func TestJoinRejectsADifferentRetention(t *testing.T) { // [P7]
+	stored := Timings{RetainOperations: 100 * day}.Filled().Agreed()
+	for requested, isValid := range map[time.Duration]bool{0: true, 100 * day: true, 99 * day: false, 101 * day: false} {
+		if _, err := stored.Join(Timings{RetainOperations: requested}); (err == nil) != isValid {
+			t.Errorf("with %v, Join returns the error %v", requested, err)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/memstore"
 	"github.com/pawl-go/pawl/sqlitestore"
@@ -123,7 +124,7 @@ func newMemStore(t *testing.T) (s *memstore.Store, advanceClock func(time.Durati
 
 func openSQLite(t *testing.T, path string) *sqlitestore.Store {
 	t.Helper()
-	s, err := sqlitestore.Open(t.Context(), path, nil)
+	s, err := opentest.OpenOrCreate(t.Context(), sqlitestore.Open, sqlitestore.Create, path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

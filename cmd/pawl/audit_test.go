@@ -69,7 +69,7 @@ for id in small one two unclear; do pawl run --grant $id --for alice -- true; do
 	for _, where := range []string{"", " --server " + d.url} {
 		since := " --csv --since " + time.Now().AddDate(0, 0, -7).Format(time.DateOnly)
 		operations, coverage := d.readExport("pawl operations" + since + where)
-		events, warning := d.readExport("pawl approvals --csv --since 2020-01-01" + where)
+		events, warning := d.readExport("pawl approvals --csv --since 2010-01-01" + where)
 		if !strings.Contains(coverage, "nothing in this period") || !strings.Contains(warning, "complete only from") {
 			t.Errorf("the exports say:\n%s%s", coverage, warning)
 		}

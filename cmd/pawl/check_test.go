@@ -34,7 +34,7 @@ func TestCheck_DetectsChangedSecret(t *testing.T) { // [A2]
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
-	wantExit(t, store, "migrate", 0)
+	wantExit(t, store, "migrate --create", 0)
 	wantExit(t, store, admitKey, 0)
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
@@ -52,7 +52,7 @@ func TestCheck_WarnsOfRejectedCredentials(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "pawl.db")
 	store := "sqlite:" + path
-	wantExit(t, store, "migrate", 0)
+	wantExit(t, store, "migrate --create", 0)
 	wantExit(t, store, admitKey, 0)
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
@@ -70,7 +70,7 @@ func TestCheck_DetectsPostgresProblems(t *testing.T) {
 	t.Parallel()
 	primary := pgtest.Start(t, pgtest.NewestVersion(t), nil)
 	standby, store := primary.Standby(t), primary.DSN("postgres", "postgres")
-	wantExit(t, store, "migrate --replicated --adopt-timings ReplicationWaitBound=1s", 0, "WARN", "created a new store")
+	wantExit(t, store, "migrate --create --replicated --adopt-timings ReplicationWaitBound=1s", 0)
 	wantExit(t, store, admitKey, 0)
 	wantExit(t, store, "check", 0)
 
@@ -81,7 +81,7 @@ func TestCheck_DetectsPostgresProblems(t *testing.T) {
 	wantExit(t, store, "check", 0)
 
 	primary.Exec(t, "DELETE FROM pawl.meta")
-	for _, line := range []string{"migrate", "check", "serve --dev --listen 127.0.0.1:0"} {
+	for _, line := range []string{"migrate", "migrate --create", "check", "serve --dev --listen 127.0.0.1:0"} {
 		wantExit(t, store, line, 78, "restore a backup")
 	}
 }
@@ -90,7 +90,7 @@ func TestCheck_DetectsMongoDBWriteFailures(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1, "--setParameter=enableTestCommands=1").Members[0]
 	store := mongotest.URI(server)
-	wantExit(t, store, "migrate", 0, "WARN", "created a new store")
+	wantExit(t, store, "migrate --create", 0)
 	for code, name := range map[int]string{13: "Unauthorized", 14031: "OutOfDiskSpace"} {
 		server.RetryCommand(`{"configureFailPoint": "failCommand", "mode": "alwaysOn",
 			"data": {"failCommands": ["bulkWrite"], "errorCode": %d}}`, code)

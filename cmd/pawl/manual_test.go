@@ -181,14 +181,14 @@ approvals: [{kind: payout.send}]
 // its page shows.
 func TestManual_Sessions(t *testing.T) {
 	t.Parallel()
-	const grant = "pawl migrate; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
+	const grant = "pawl migrate --create; pawl issue ticket-42 --by bob --for ann --kind credit.create --details '{}'"
 	for page, before := range map[string]string{
 		"reference/audit.md":      grant + "; pawl retain-keys http.request 24h",
-		"guides/notifications.md": "pawl migrate",
-		"guides/approvers.md":     "pawl migrate",
+		"guides/notifications.md": "pawl migrate --create",
+		"guides/approvers.md":     "pawl migrate --create",
 		"reference/sqlite.md":     "true",
-		"operating/retention.md":  "pawl migrate",
-		"reference/timings.md":    "pawl migrate",
+		"operating/retention.md":  "pawl migrate --create",
+		"reference/timings.md":    "pawl migrate --create",
 	} {
 		t.Run(page, func(t *testing.T) {
 			d := newGuideDir(t)

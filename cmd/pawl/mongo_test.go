@@ -4,14 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
-	"github.com/pawl-go/pawl/mongostore"
-	"github.com/pawl-go/pawl/timings"
 )
 
 // TestScripts_MongoDB runs the scripts that need no file, and a server.
@@ -19,14 +16,7 @@ func TestScripts_MongoDB(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members[0]
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
-		"absent", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run", "task")
-	fastStore := mongotest.URI(server) // each new rule waits for these bounds
-	if err := mongostore.Migrate(t.Context(), fastStore, &mongostore.Options{
-		Timings: timings.Timings{AdmissionBound: 2 * time.Second, ClockStepBound: timings.None},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", fastStore) }, "approvals")
+		"absent", "approvals", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run", "task")
 
 	server.RetryCommand(`{"createUser": "pawl", "pwd": "p@ss/word", "roles": []}`)
 	d := &deployment{T: t, dir: t.TempDir()}

@@ -19,7 +19,7 @@ func TestAnyPathWorksInStoresAndSuggestedCommands(t *testing.T) {
 		dir := t.TempDir()
 		must.Succeed(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 		store := " --store " + readable.QuoteWord("sqlite:"+name+"/pawl.db")
-		wantShell(t, dir, "pawl migrate"+store, 0)
+		wantShell(t, dir, "pawl migrate --create"+store, 0)
 
 		const request = "pawl run --ask --wait 1ms --grant deploy-1 --for ci"
 		advice := wantShell(t, dir, request+store+" -- true || true", 0, "save these lines")
@@ -36,6 +36,6 @@ func TestAnyPathWorksInStoresAndSuggestedCommands(t *testing.T) {
 
 func TestFailedCreationNamesTheFileAndTheCause(t *testing.T) {
 	t.Parallel()
-	const migrate = "ulimit -f 0; pawl migrate --store sqlite:limited.db || true"
+	const migrate = "ulimit -f 0; pawl migrate --create --store sqlite:limited.db || true"
 	wantShell(t, t.TempDir(), migrate, 0, "/limited.db: the operating system couldn't write the file")
 }

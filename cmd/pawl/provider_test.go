@@ -231,7 +231,7 @@ record: {result: id, details: {to: to}}
 store: sqlite:pawl.db
 credentials: {bob: {token_file: bob.token, rights: [audit]}}
 kinds: {plain: {provider_file: a.yaml}, finds: {provider_file: b.yaml}}`)
-	d.run("pawl migrate")
+	d.run("pawl migrate --create")
 	for args, want := range map[string]bool{
 		"finds 24h": true, "unlisted 24h": true, "finds 0": false, "plain 24h": false, "http.request 24h": false,
 	} {

@@ -38,7 +38,7 @@ func TestManual_ResolveRunbookRecordsEachOutcome(t *testing.T) {
 	t.Parallel()
 	const page = "operating/resolve-operations.md"
 	d := newGuideDir(t)
-	d.run("pawl migrate")
+	d.run("pawl migrate --create")
 	escalate := func(grant string) (id string) {
 		d.run("pawl issue " + grant + ` --by bob --for alice --kind credit.create --details '{"amount":"250.00"}'`)
 		d.runFailing("pawl run --grant "+grant+" --for alice -- false", "may have performed the action")

@@ -87,13 +87,13 @@ func (d *deployment) writeCertificate() *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// start creates the store and starts the server.
+// start creates the store unless it exists, and starts the server.
 func (d *deployment) start() {
 	d.Helper()
 	path := filepath.Join(d.dir, "pawl.yaml")
-	migrate := command(d.T, d.dir, "migrate", "--config", path)
+	migrate := command(d.T, d.dir, "migrate", "--create", "--config", path)
 	migrate.Env = append(migrate.Env, d.variables...)
-	if err := migrate.Run(); err != nil {
+	if err := migrate.Run(); err != nil && !strings.Contains(fmt.Sprint(migrate.Stderr), "already has a store") {
 		d.Fatalf("%v: %s", err, migrate.Stderr)
 	}
 	d.Cmd = command(d.T, d.dir, "serve", "--config", path)

@@ -51,7 +51,7 @@ func TestMigrateAddsMissingTables(t *testing.T) {
 	d.write("pawl.yaml",
 		fmt.Sprintf("{store: %q, credentials: {ops: {token_file: token, principal: ops, rights: [operate]}}}",
 			database.DSN("postgres", "postgres")))
-	d.run("pawl migrate")
+	d.run("pawl migrate --create")
 	database.Exec(t, "DROP TABLE pawl.notices")
 	for range 2 {
 		d.runFailing("pawl check", "the tables notices are missing; run pawl migrate")

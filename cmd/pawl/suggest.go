@@ -53,13 +53,15 @@ func (f backendFlags) explainMissingRule(err error, kind string) error {
 	}
 	const steps = "%w. Rules are in a configuration file, so save these lines as pawl.yaml:\n" +
 		"  store: %s\n  approvals: [{kind: %s}]\n" +
-		"Run pawl migrate --config pawl.yaml, and then use --config pawl.yaml instead of --dev or --store"
+		"Then use --config pawl.yaml instead of --dev or --store%s"
 	store := "sqlite:pawl.db" // a rule is permanent, so keep it out of the shared development store
+	creation := ", after you create that store with pawl migrate --create --config pawl.yaml"
 	if !f.usesDevStore() {
+		creation = ""
 		store = storeurl.WithoutPasswords(cmp.Or(f.Store, os.Getenv("PAWL_STORE")))
 	}
 	if readable.QuoteWord(store) != store { // in YAML, " #" would start a comment, and ": " a mapping
 		store = "'" + strings.ReplaceAll(store, "'", "''") + "'"
 	}
-	return fmt.Errorf(steps, err, store, kind)
+	return fmt.Errorf(steps, err, store, kind, creation)
 }

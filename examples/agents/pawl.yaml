@@ -1,5 +1,4 @@
 store: sqlite:pawl.db
-strict_names: true
 strict_kinds: true
 credentials:
   # The agent serves many users, and specifies the user in each approval request.

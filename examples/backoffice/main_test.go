@@ -10,6 +10,7 @@ import (
 
 func TestFormsRequestAndApproveCredits(t *testing.T) {
 	t.Chdir(t.TempDir())
+	t.Setenv("FIRST_RUN", "1")
 	err := run(t.Context(), "password", func(h http.Handler) error {
 		send := func(user, form, want string) string {
 			t.Helper()

@@ -9,9 +9,11 @@ import (
 func TestCreditRunsOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const want = "billing: {A-1187 250.00}\nclick 1: succeeded, cr_8812\nclick 2: succeeded, cr_8812\n"
+	t.Setenv("FIRST_RUN", "1")
 	if first := output(t); first != want {
 		t.Errorf("the first run printed this:\n%s", first)
 	}
+	t.Setenv("FIRST_RUN", "")
 	if again := output(t); strings.Contains(again, "billing") ||
 		!strings.Contains(again, "click 2: succeeded, cr_8812") {
 		t.Errorf("the second run printed this:\n%s", again)

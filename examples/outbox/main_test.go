@@ -64,7 +64,8 @@ func TestProgramPaysOnceAndStops(t *testing.T) {
 	log.SetOutput(&output)
 	defer log.SetOutput(os.Stderr)
 	synctest.Test(t, func(t *testing.T) {
-		for range 2 {
+		for _, firstRun := range []string{"1", ""} {
+			t.Setenv("FIRST_RUN", firstRun)
 			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 			must.Succeed(t, run(ctx))
 			cancel()

@@ -154,15 +154,6 @@ func TestHistoryChecksTheOtherFormOfAName(t *testing.T) { // [X4]
 	store := must.Value(memstore.New(nil))
 	gate := must.Value(pawl.New(t.Context(), store, &pawl.Config{Passive: true}, pawl.Handle(decliningProvider{})))
 	t.Cleanup(func() { gate.Close() })
-	declined := make(map[string]string)
-	for _, name := range []string{"alone", "requested"} {
-		op, _ := gate.Execute(t.Context(), pawl.Request{
-			Under:  pawl.Key(name),
-			Caller: pawl.Caller{Principal: "alice"},
-			Intent: payout{},
-		})
-		declined[name] = op.ID
-	}
 	policy := access.Policy{Rules: []desk.Rule{{Kind: "payout"}}}
 	session := access.Direct(t.Context(), store, access.DirectOptions{Policy: policy})
 	_, err := session.Ask(t.Context(), api.Ask{
@@ -172,6 +163,16 @@ func TestHistoryChecksTheOtherFormOfAName(t *testing.T) { // [X4]
 	})
 	if !errors.Is(err, driver.ErrPending) {
 		t.Fatal(err)
+	}
+	must.Succeed(t, approvals.Release(t.Context(), store, "payout"))
+	declined := make(map[string]string)
+	for _, name := range []string{"alone", "requested"} {
+		op, _ := gate.Execute(t.Context(), pawl.Request{
+			Under:  pawl.Key(name),
+			Caller: pawl.Caller{Principal: "alice"},
+			Intent: payout{},
+		})
+		declined[name] = op.ID
 	}
 	for name, id := range declined {
 		if got := must.Value(session.History(t.Context(), id)).Operation; got.NewIDSafe != (name == "alone") {

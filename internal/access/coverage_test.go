@@ -33,7 +33,7 @@ func TestCoverageAllowsForEveryRetention(t *testing.T) { // [L4]
 		keyRetention time.Duration    // of the kind mail
 		want         [4]time.Duration // in days, for all operations, those of another kind, requests, and the audit log
 	}{
-		"defaults":          {want: [4]time.Duration{90, 90, 90, 400}},
+		"no change":         {want: [4]time.Duration{90, 90, 90, 400}},
 		"a kind's own":      {keyRetention: day, want: [4]time.Duration{1, 90, 90, 400}},
 		"a kind's former":   {entry: formerKeys, want: [4]time.Duration{3, 90, 90, 400}},
 		"formerly shorter":  {entry: retentionChange(5*day, 31*day), want: [4]time.Duration{36, 36, 36, 400}},
@@ -45,7 +45,10 @@ func TestCoverageAllowsForEveryRetention(t *testing.T) { // [L4]
 			want:  [4]time.Duration{90, 90, 90, 400},
 		},
 	} {
-		memory, err := memstore.New(&memstore.Options{Now: func() time.Time { return now }})
+		memory, err := memstore.New(&memstore.Options{
+			Now:     func() time.Time { return now },
+			Timings: timings.Timings{RetainOperations: 90 * day},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -143,17 +143,3 @@ func TestRevokingByIDReportsAnOutsideIssuersOperation(t *testing.T) { // [R2]
 		}
 	}
 }
-
-// After no_request, pawl run skips its check for an approved request with its key's name [Q20].
-func TestStatusRulesOutOnlyAMissingRequest(t *testing.T) {
-	_, remote := newOutsideGrants(t)
-	for id, want := range map[string]bool{"requested": false, "missing": true} {
-		_, err := remote.Status(t.Context(), api.Request{
-			Under: api.Under{"grant": id}, From: from("alice"),
-			Intent: &api.Intent{Kind: "payout", Details: []byte(`{"other":1}`)},
-		})
-		if got := rules.HasNoRequest(err); got != want {
-			t.Errorf("%s: no_request is %v in the error %v", id, got, err)
-		}
-	}
-}

@@ -239,7 +239,7 @@ func TestRunWithoutAHandlerWaitsForAWorker(t *testing.T) {
 	}
 }
 
-func TestFailedKeyDoesNotHideAnOpenRequest(t *testing.T) { // [Q19]
+func TestFailedKeyEndsTheWaitForItsRequest(t *testing.T) { // [Q19]
 	withFixture(t, func(f *fixture) {
 		key := pawl.Request{Under: pawl.Key(f.request.ID), Caller: f.request.For, Intent: f.request.Intent}
 		f.ask()
@@ -252,8 +252,10 @@ func TestFailedKeyDoesNotHideAnOpenRequest(t *testing.T) { // [Q19]
 			}))
 		})
 		f.request.Wait = time.Minute
-		_, err := f.desk.Run(f.Context(), f.request)
-		f.want(err, approvals.ErrWaiting)
+		for range 2 {
+			_, err := f.desk.Run(f.Context(), f.request)
+			f.want(err, pawl.ErrFailed)
+		}
 	})
 }
 

@@ -144,18 +144,15 @@ func TestEveryEndingWithoutACallEndsTheCallWindow(t *testing.T) { // [X4, P6]
 	}
 }
 
-func TestOnlyTheCallersActionOfTheSameKindIsAnotherForm(t *testing.T) { // [X4]
-	alice, eve := driver.Caller{Principal: "alice"}, driver.Caller{Principal: "eve"}
+func TestOnlyAnActionOfTheSameKindIsAnotherForm(t *testing.T) { // [X4]
+	alice := driver.Caller{Principal: "alice"}
 	use, refund := driver.Use{Issuer: "pawl", Name: "17"}, driver.Intent{Kind: "refund"}
 	for _, known := range []driver.Known{
 		{Operation: &driver.Operation{Use: use, Intent: refund, Caller: alice, Status: driver.Succeeded}},
 		{Request: &driver.Request{Use: use, Intent: refund, For: alice}},
 	} {
-		canTakeEffect := func(kind string, caller driver.Caller) bool {
-			return OtherFormCanTakeEffect(&driver.Identity{}, use, kind, caller, known)
-		}
-		if !canTakeEffect("refund", alice) || canTakeEffect("mail", alice) || canTakeEffect("refund", eve) {
-			t.Errorf("the wrong kinds or callers match %+v", known)
+		if !OtherFormCanTakeEffect("refund", known) || OtherFormCanTakeEffect("mail", known) {
+			t.Errorf("the wrong kinds match %+v", known)
 		}
 	}
 }

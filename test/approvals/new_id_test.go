@@ -51,6 +51,7 @@ func TestNewIDIsntSafeAfterAKeyWhoseNameRanAsARequest(t *testing.T) { // [X4]
 				w.Errorf("%s: the decline returns %+v", name, op)
 			}
 		}
+		link := w.unlinkForms()
 		w.restoreRules()
 		must.Value(w.ask("paid", usd("5.00"))) // with a corrected amount
 		must.Value(w.execute("paid", alice))
@@ -64,9 +65,10 @@ func TestNewIDIsntSafeAfterAKeyWhoseNameRanAsARequest(t *testing.T) { // [X4]
 		must.Value(w.desk.Withdraw(w.Context(), alice, "withdrawn", ""))
 		_, err = w.desk.Ask(w.Context(), approvals.Request{ID: "of-eve", For: eve, Intent: usd("250.00")})
 		w.wantErr("another caller's request", err, pawl.ErrPending)
+		link()
 
 		for _, name := range names {
-			w.wantNewIDSafe(keyOf(name, "999.00"), name != "paid" && name != "waiting")
+			w.wantNewIDSafe(keyOf(name, "999.00"), name != "paid" && name != "waiting" && name != "of-eve")
 		}
 		for _, name := range []string{"alone", "paid"} { // an erasure changes nothing
 			op, _ := w.gate.Status(w.Context(), keyOf(name, "999.00"))
@@ -90,8 +92,10 @@ func TestNewIDIsntSafeAfterARequestWhoseNameRanAsAKey(t *testing.T) { // [X4]
 			w.wantErr("the request", err, pawl.ErrPending)
 		}
 		w.release()
+		link := w.unlinkForms()
 		must.Value(w.gate.Execute(w.Context(), keyOf("declined-and-paid", "4.00")))
 		must.Value(w.gate.Execute(w.Context(), keyOf("withdrawn-and-paid", "4.00")))
+		link()
 
 		w.wantNewIDSafe(grantOf("declined"), true)
 		w.wantNewIDSafe(grantOf("declined-and-paid"), false)

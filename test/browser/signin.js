@@ -36,7 +36,7 @@ async function deploy(t, yaml) {
     writeFileSync(`${folder}/secrets/${name}`, name + secret, { mode: 0o600 });
   }
   await d.configure(yaml);
-  execFileSync(pawl, ["migrate", "--config", "pawl.yaml"], { cwd: folder, env: {} });
+  execFileSync(pawl, ["migrate", "--create", "--config", "pawl.yaml"], { cwd: folder, env: {} });
   for (let i = 0; i < 2; i++) {
     servers.push(start(t, folder, pawl, "serve", "--config", "pawl.yaml"));
     servers[i].url = await servers[i].line(/ready","url":"(.*?)"/);

@@ -51,7 +51,7 @@ sed -i '/^store/d; /^credentials:/a\  bob: {token_file: bob.token, principal: bo
 echo 'approvals: [{kind: credit.create, people: 2}]' >> pawl.yaml`)
 
 	store := "PAWL_STORE=sqlite:" + filepath.Join(root, "pawl.db")
-	shell(store + " pawl migrate")
+	shell(store + " pawl migrate --create")
 	serve := command(fmt.Sprintf("exec unshare --map-root-user --mount sh -ec '%s exec env %s PAWL_LISTEN=127.0.0.1:0 "+
 		"PAWL_MONITORING_LISTEN=127.0.0.1:0 pawl serve --config %s/etc/pawl/pawl.yaml'",
 		mountCommands(t, filepath.Join(dir, "compose.override.yaml"), root), store, root))

@@ -120,7 +120,7 @@ func onSQLite(t *testing.T) database {
 		t.Skip("only Linux counts the bytes that a process reads")
 	}
 	path := filepath.Join(t.TempDir(), "pawl.db")
-	store, err := sqlitestore.Open(t.Context(), path,
+	store, err := sqlitestore.Create(t.Context(), path,
 		&sqlitestore.Options{Timings: shortRetention(), Logger: discardLogger()})
 	must.Succeed(t, err)
 	read := func() (bytes int64) {
@@ -178,7 +178,7 @@ func onPostgreSQL(t *testing.T) database {
 	server := pgtest.Start(t, pgtest.NewestVersion(t),
 		map[string]string{"shared_preload_libraries": "pg_stat_statements", "autovacuum": "off"})
 	dsn := server.Database(t)
-	store, err := pgstore.Open(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: discardLogger()})
+	store, err := pgstore.Create(t.Context(), dsn, &pgstore.Options{Timings: shortRetention(), Logger: discardLogger()})
 	must.Succeed(t, err)
 	conn, err := pgx.Connect(t.Context(), pgtest.EditDSN(dsn, "postgres"))
 	must.Succeed(t, err)
@@ -218,7 +218,7 @@ func onMongoDB(t *testing.T) database {
 	}
 	primary := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members[0]
 	uri := mongotest.URI(primary)
-	store, err := mongostore.Open(t.Context(), uri,
+	store, err := mongostore.Create(t.Context(), uri,
 		&mongostore.Options{Timings: shortRetention(), Logger: discardLogger()})
 	must.Succeed(t, err)
 	read := func() int64 {

@@ -59,7 +59,7 @@ func newFixture(t *testing.T, pooled bool, defaults ...string) *fixture {
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	for i := range w.gates {
-		store, err := pgstore.Open(t.Context(), dsn,
+		store, err := pgstore.Create(t.Context(), dsn,
 			&pgstore.Options{Logger: quiet, Timings: timingstest.LongTransactions()})
 		must.Succeed(w, err)
 		t.Cleanup(func() { store.Close() })

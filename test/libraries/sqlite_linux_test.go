@@ -42,7 +42,7 @@ type shop struct {
 
 func (s *shop) openPawl() (err error) {
 	quiet := slog.New(slog.DiscardHandler)
-	s.store, err = sqlitestore.Open(s.Context(), s.path,
+	s.store, err = sqlitestore.Create(s.Context(), s.path,
 		&sqlitestore.Options{Logger: quiet, Timings: timingstest.LongTransactions()})
 	if err != nil {
 		return err

@@ -151,7 +151,7 @@ func TestPurgeHidesNoLaterRequest(t *testing.T) {
 	eachMode(t, mainModes, func(w *fixture) {
 		a := w.agent()
 		w.awaitDelivery(a.callApproved("succeeded", createTool, creditArgs).id)
-		w.advanceClock(200 * 24 * time.Hour)
+		w.advanceClock(3700 * 24 * time.Hour)
 		a.callApproved("succeeded", createTool, creditArgs)
 		must.Value(w.store.Purge(w.Context(), 100))
 		w.equal("requests after the purge", len(w.requests()), 1)

@@ -25,7 +25,7 @@ func slowCommits(w *fixture, commit time.Duration) {
 	standbyProxy := database.StartSlowStandby(w)
 	w.clearConfig()
 	w.env = append(w.env, "PAWL_STORE="+database.DSN("postgres", "postgres"))
-	w.runPawl(0, "migrate")
+	w.runPawl(0, "migrate", "--create")
 	a := w.agent()
 	request := a.call("waiting", createTool, creditArgs)
 	a.stop() // Otherwise, the proxy can start the call before the commits are slow.

@@ -247,7 +247,7 @@ func dumpTables(t *testing.T, driverName, dsn, listTables string) (rows []string
 			for _, row := range queryColumns(t, db, "SELECT * FROM "+name.String) {
 				delete(row, "action") // an index's key
 				if strings.HasSuffix(name.String, "meta") {
-					for _, column := range []string{"version", "revision", "timings", "clock"} {
+					for _, column := range []string{"version", "revision", "timings", "clock", "retain_operations"} {
 						delete(row, column)
 					}
 				}

@@ -124,7 +124,7 @@ credentials: {app: {token_file: token, principal: shop, rights: [execute, on_beh
 	for name, text := range map[string]string{"pawl.yaml": config, "provider.yaml": providerFile, "token": appToken} {
 		must.Succeed(t, os.WriteFile(filepath.Join(f.dir, name), []byte(text), 0o600))
 	}
-	store := must.Value(sqlitestore.Open(t.Context(), f.dir+"/pawl.db", &sqlitestore.Options{Timings: shortBounds()}))
+	store := must.Value(sqlitestore.Create(t.Context(), f.dir+"/pawl.db", &sqlitestore.Options{Timings: shortBounds()}))
 	f.store = store
 	f.log = must.Value(os.Create(filepath.Join(f.dir, "log")))
 	t.Cleanup(func() {

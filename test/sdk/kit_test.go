@@ -25,7 +25,7 @@ func (r *harness) productionEnv(t *testing.T) (env []string, dir string) {
 	}))
 	t.Cleanup(server.Close)
 	store := filepath.Join(dir, "real.db")
-	r.run(t, dir, nil, r.binary, "migrate", "--store", "sqlite:"+store)
+	r.run(t, dir, nil, r.binary, "migrate", "--create", "--store", "sqlite:"+store)
 	before := read(t, store)
 	t.Cleanup(func() {
 		if files := must.Value(filepath.Glob(store + "*")); len(files) > 1 || read(t, store) != before {

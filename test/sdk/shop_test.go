@@ -66,7 +66,7 @@ func (r *harness) productionServer(t *testing.T, heading string) *server {
 	write("bob.token", adminToken)
 	write("carol.token", "carol-"+adminToken)
 	write("pawl.yaml", config+"listen: "+porttest.Reserve(t))
-	r.run(t, s.dir, nil, r.binary, "migrate", "--config", "pawl.yaml")
+	r.run(t, s.dir, nil, r.binary, "migrate", "--create", "--config", "pawl.yaml")
 	must.Succeed(t, s.start())
 	t.Cleanup(s.kill)
 	return s

@@ -109,7 +109,7 @@ func (f *stateFixture) grant() pawl.Grant { return pawl.Grant{ID: stateID} }
 // ask submits the request, which then waits or has ended.
 func (f *stateFixture) ask() {
 	_, err := f.desk.Ask(f.Context(), approvals.Request{ID: stateID, For: f.requester, Intent: f.intent()})
-	if !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrRefused) {
+	if !errors.Is(err, pawl.ErrPending) && !errors.Is(err, pawl.ErrRefused) && !errors.Is(err, pawl.ErrKeyReused) {
 		f.Fatalf("Ask returns %v", err)
 	}
 }

@@ -127,11 +127,12 @@ func requestStates() []requestState {
 			f.ask()
 			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
 		}},
-		{name: "denial, then key", result: "succeeded", run: "succeeded", setUp: func(f *stateFixture) {
-			f.deny()
+		{name: "key, then denial", result: "succeeded", run: "succeeded", setUp: func(f *stateFixture) {
+			f.ask()
 			f.runAsKey(f.intent(), pawl.Succeeded(refundID))
+			f.deny()
 		}},
-		{name: "failed key", result: "failed", run: "waiting", setUp: func(f *stateFixture) {
+		{name: "failed key", result: "failed", run: "failed", setUp: func(f *stateFixture) {
 			f.runAsKey(f.intent(), pawl.Failed("declined"))
 		}},
 		{name: "key of another kind", result: "not found", run: "waiting", setUp: func(f *stateFixture) {

@@ -45,7 +45,7 @@ func newRotation(t *testing.T, s tools) *rotation {
 	const provider = "identity_providers: {cluster: {audience: pawl, keys: cluster.json, scopes: sub, " +
 		"rights: {worker: [execute, on_behalf, evidence, audit]}}}\n"
 	must.Succeed(t, os.WriteFile(config, []byte(read(t, config)+provider), 0o600))
-	s.run(t, r.dir, nil, r.binary, "migrate", "--store", "sqlite:pawl.db")
+	s.run(t, r.dir, nil, r.binary, "migrate", "--create", "--store", "sqlite:pawl.db")
 	must.Succeed(t, r.start())
 	t.Cleanup(r.kill)
 	return r

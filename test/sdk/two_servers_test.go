@@ -12,6 +12,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 	"github.com/pawl-go/pawl/pgstore"
@@ -57,7 +58,7 @@ type cluster struct {
 func playOnTwoServers(t *testing.T, binary string, l language, start startInstance) {
 	const kind = "credit.create"
 	url := enginetest.Postgres.NewURL(t)
-	must.Succeed(t, pgstore.Migrate(t.Context(), url, &pgstore.Options{Realm: realm, Timings: shortBounds()}))
+	must.Succeed(t, opentest.Close(pgstore.Create(t.Context(), url, &pgstore.Options{Realm: realm, Timings: shortBounds()})))
 	first := must.Value(configureServer(binary, t.TempDir(), url,
 		map[string]kindConfig{kind: {shortLease: true, rule: "none"}, "other": {}}))
 	first.createdAt = time.Now()

@@ -105,7 +105,9 @@ func (s *server) serve(t *testing.T) {
 		c.Env = []string{}
 		return c
 	}
-	if out, err := command("migrate").CombinedOutput(); err != nil {
+	create := command("migrate")
+	create.Args = append(create.Args, "--create")
+	if out, err := create.CombinedOutput(); err != nil {
 		t.Fatalf("pawl migrate: %v\n%s", err, out)
 	}
 	s.url = servetest.Start(t, command("serve")).URL

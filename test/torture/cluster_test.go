@@ -27,6 +27,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/pgstore"
@@ -62,8 +63,8 @@ func newCluster(t *testing.T, dir string) (*run, string, faultPlan) {
 	}
 	c.awaitHealthy()
 	await(t, "the store is replicated", func() error {
-		return pgstore.Migrate(t.Context(), dsn(direct...),
-			&pgstore.Options{Replicated: true, Timings: shortTimings(), Logger: discardLogger})
+		return opentest.Close(opentest.OpenOrCreate(t.Context(), pgstore.Open, pgstore.Create, dsn(direct...),
+			&pgstore.Options{Replicated: true, Timings: shortTimings(), Logger: discardLogger}))
 	})
 	c.run = newRun(t, dsn(direct...))
 	c.createProbeGate(dsn(direct...))
@@ -120,7 +121,7 @@ func (c *cluster) createProbeGate(storeURL string) {
 		if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte(shown)) {
 			return fmt.Errorf("%v: %s", err, out)
 		}
-		store, err := pgstore.Open(c.ctx, storeURL, &pgstore.Options{Schema: "witness", Logger: discardLogger})
+		store, err := opentest.OpenOrCreate(c.ctx, pgstore.Open, pgstore.Create, storeURL, &pgstore.Options{Schema: "witness", Logger: discardLogger})
 		if err == nil {
 			c.probeGate, err = pawl.New(c.ctx, store, &pawl.Config{Logger: discardLogger})
 		}

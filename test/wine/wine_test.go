@@ -59,7 +59,7 @@ func newMachine(t *testing.T) machine {
 	}
 	run("go", "build", "-o", m.dir, "../../cmd/pawl", "./testdata/probe")
 	m.write("launch (1).cmd", `@"%~dp0probe.exe" %*`) // like npx
-	m.pawl(0, "migrate")
+	m.pawl(0, "migrate", "--create")
 	return m
 }
 
@@ -242,7 +242,7 @@ func checkProxy(m machine) {
 }
 
 func checkPaths(m machine) {
-	m.pawl(0, "migrate", "--store", `sqlite:\\?\C:\pawl.db`)
+	m.pawl(0, "migrate", "--create", "--store", `sqlite:\\?\C:\pawl.db`)
 	m.pawl(0, "operations", "--store", `sqlite:C:\pawl.db`)
 	m.wantText(m.pawl(78, "operations", "--store", "sqlite:///C:/pawl.db"), "start with its drive")
 	m.write("deploy.ps1", "exit")

@@ -120,7 +120,7 @@ def configure(pawl: Path, port: int, provider_port: int) -> dict[str, str]:
         Path(f"{name}.token").write_text(token)
     Path("refunds.yaml").write_text(f"host: http://127.0.0.1:{provider_port}\n{PROVIDER_FILE}")
     Path("pawl.yaml").write_text(f"listen: {address}\n{SERVER_CONFIGURATION}")
-    subprocess.run([pawl, "migrate", "--config", "pawl.yaml"], check=True)
+    subprocess.run([pawl, "migrate", "--create", "--config", "pawl.yaml"], check=True)
     path = f"{pawl.parent}:{os.environ['PATH']}"
     return {
         "PATH": path,

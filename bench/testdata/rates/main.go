@@ -88,9 +88,16 @@ func main() {
 	check(errors.Join(err, gate.Close(), store.Close()))
 }
 
+// open creates the store unless an earlier process has.
 func open(ctx context.Context, url string) (driver.Store, error) {
 	if path, isFile := strings.CutPrefix(url, "sqlite:"); isFile {
+		if store, err := sqlitestore.Create(ctx, path, nil); err == nil {
+			return store, nil
+		}
 		return sqlitestore.Open(ctx, path, nil)
+	}
+	if store, err := pgstore.Create(ctx, url, nil); err == nil {
+		return store, nil
 	}
 	return pgstore.Open(ctx, url, nil)
 }

@@ -1,6 +1,7 @@
 package releasedtest
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,4 +69,17 @@ func BuildWith(tb testing.TB, toolchain, source, program, name string) string {
 // ToolchainVariables returns the environment variables that make the go command use a toolchain, outside any workspace.
 func ToolchainVariables(toolchain string) []string {
 	return []string{"GOTOOLCHAIN=" + toolchain, "GOWORK=off"}
+}
+
+// CreateArgs returns the arguments with which a build of the pawl command creates a store, followed by flags.
+func CreateArgs(tb testing.TB, binary string, flags ...string) []string {
+	tb.Helper()
+	help, err := exec.CommandContext(tb.Context(), binary, "migrate", "--help").CombinedOutput()
+	if err != nil {
+		tb.Fatalf("%v\n%s", err, help)
+	}
+	if bytes.Contains(help, []byte("--create")) {
+		return append([]string{"migrate", "--create"}, flags...)
+	}
+	return append([]string{"migrate"}, flags...)
 }

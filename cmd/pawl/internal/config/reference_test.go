@@ -62,6 +62,8 @@ func describeType(t reflect.Type) string {
 		return "map: " + describeType(t.Elem())
 	case reflect.Slice:
 		return "list: " + describeType(t.Elem())
+	case reflect.Pointer:
+		return describeType(t.Elem())
 	case reflect.Bool:
 		return "boolean"
 	case reflect.Uint:
@@ -80,6 +82,8 @@ func setNonZero(v reflect.Value) {
 		v.Set(reflect.MakeMap(v.Type()))
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Int64:
