@@ -43,6 +43,10 @@ type provider struct {
 	userInfo func(http.ResponseWriter)
 	authTime time.Time // when the person last typed a password
 	disabled bool
+
+	needsSecretInBody bool   // the client is registered for client_secret_post
+	tokenError        string // why a valid code gets no token
+	redemptions       int
 }
 
 // withProvider gives the site a console at which Bob can sign in as a lead. An empty secret keeps the whole token in
@@ -121,11 +125,22 @@ func (p *provider) RoundTrip(r *http.Request) (*http.Response, error) {
 func reply(w http.ResponseWriter, value any) { must.Value(w.Write(must.Value(json.Marshal(value)))) }
 
 func (p *provider) token(w http.ResponseWriter, r *http.Request) {
+	p.redemptions++
+	if _, _, hasBasicAuth := r.BasicAuth(); hasBasicAuth && p.needsSecretInBody {
+		w.WriteHeader(http.StatusUnauthorized)
+		reply(w, claims{"error": "invalid_client"})
+		return
+	}
 	params := p.codes[r.FormValue("code")]
 	delete(p.codes, r.FormValue("code"))
 	if params.Get("code_challenge") != oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) {
 		w.WriteHeader(http.StatusBadRequest)
 		reply(w, claims{"error": "invalid_grant", "error_description": "Unknown code: " + r.FormValue("code")})
+		return
+	}
+	if p.tokenError != "" {
+		w.WriteHeader(http.StatusBadRequest)
+		reply(w, claims{"error": "invalid_request", "error_description": p.tokenError})
 		return
 	}
 	more := claims{"nonce": params.Get("nonce")}

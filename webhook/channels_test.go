@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,6 +180,12 @@ type numberedRefund struct {
 }
 
 func (numberedRefund) Kind() string { return "refund" }
+
+func TestChat_ReportsFailuresByDefault(t *testing.T) {
+	if events := must.Value(selectEvents(&SenderOptions{Chat: true})); !slices.Contains(events, driver.EventFailed) {
+		t.Errorf("the default events are %q", events)
+	}
+}
 
 func TestChat_FailedReportsOnlyApprovedActionsThatFailed(t *testing.T) {
 	withChatFixture(t, func(m *chatFixture) {

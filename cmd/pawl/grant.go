@@ -48,7 +48,7 @@ func (c *issueCommand) Run(ctx context.Context) error {
 		return err
 	}
 	c.signingKeysFile = c.Keys
-	c.mayCreateDevStore = true
+	c.startsActions = true
 	return c.withBackend(ctx, func(b backend) error {
 		issued, err := b.Issue(ctx, approval)
 		if err != nil {

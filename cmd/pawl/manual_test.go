@@ -173,6 +173,7 @@ credentials:
     rights: [issue, revoke, execute, on_behalf, evidence, approve]
     requests_per_second: 1000000 # the backup tests write as fast as they can
 approvals: [{kind: payout.send}]
+strict_kinds: false # the pages use many kinds
 `)
 	return d
 }

@@ -32,8 +32,10 @@ func TestReloadFailsWhileAChangeNeedsARestart(t *testing.T) {
 	original := fmt.Sprintf(accessConfig, "", "monitoring_listen: "+monitoring+webhook)
 	d := startWithTokens(t, original)
 	for _, c := range []struct{ file, text, keys string }{
-		{file: "pawl.yaml", text: strings.Replace(original, `"5"`, `"1"`, 1), keys: "[approvals]"},
-		{file: "app.token", text: tokenOf("new"), keys: "[approvals]"},
+		{file: "pawl.yaml", text: strings.Replace(original, "payout: {}", "payout: {call_timeout: 5s}", 1), keys: "[kinds]"},
+		{file: "app.token", text: tokenOf("new"), keys: "[kinds]"},
+		{file: "pawl.yaml", text: strings.Replace(original, `"5"`, `"1"`, 1)},
+		{file: "pawl.yaml", text: strings.Replace(original, "payout: {}", "payout: {}, mail.send: {}", 1)},
 		{file: "pawl.yaml", text: original},
 		{file: "bob.token", text: tokenOf("rotated"), keys: "[webhooks.bank.secret_file]"},
 	} {

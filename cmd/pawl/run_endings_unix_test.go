@@ -44,6 +44,7 @@ func TestRun_ReadsTheOutcomeOfAnEarlierSession(t *testing.T) { // [M5, Q19]
 listen: 127.0.0.1:0
 credentials:
   app: {token_file: app.token, rights: [execute, on_behalf]}
+strict_kinds: false
 approvals: [{kind: deploy, free: true}]
 `)
 	const earlier = `"caller": {"principal": "alice", "generation": "earlier"}`

@@ -25,7 +25,7 @@ const signedGrantsConfig = `store: sqlite:pawl.db
 listen: 127.0.0.1:0
 grant_issuers: {support: %q, finance: %q}
 credentials:
-  app: {token_file: app, rights: [execute, on_behalf]}
+  app: {token_file: app, rights: [execute, on_behalf], issuers: [support, finance, this-store, ""]}
   operator: {token_file: operator, principal: carol, rights: [issue, operate, revoke]}
   support-only: {token_file: support-only, principal: dave, rights: [audit, revoke], issuers: [support]}
   other-tenant: {token_file: other-tenant, principal: erin, rights: [audit], tenants: [other]}

@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
 )
@@ -78,6 +79,7 @@ func TestReviewOffersOnlyPermittedActions(t *testing.T) {
 	foreign := o.gates.NewSession(access.Credential{
 		Caller: driver.Caller{Principal: "otto", Tenant: "globex"},
 		Rights: []string{access.Audit, access.Revoke},
+		Limits: rules.Limits{Tenants: []string{"", "globex"}},
 	})
 	operator := o.as("nina", "", access.Audit, access.Revoke)
 	for session, want := range map[*access.Session]string{

@@ -12,7 +12,7 @@ type Limit struct {
 // LimitOf returns the limit of the rule that a request is under, given as in Review.Rule. It returns false if that rule
 // has no limit, or if it is no longer configured, because then its field isn't known.
 func (d *Desk) LimitOf(recordedRule string) (Limit, bool) {
-	for _, r := range d.rules {
+	for _, r := range d.rules() {
 		if r.maxAmount != nil && r.storedText() == recordedRule {
 			return Limit{
 				Amount:   r.maxAmount.FloatString(r.decimals),

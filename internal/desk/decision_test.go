@@ -147,14 +147,14 @@ func TestOnlyDistinctCurrentApprovalsCount(t *testing.T) { // [Q4] [Q7]
 		"a no after a yes":   {pendingRequest(alice, approvalBy(bob, rule)), rules.EntryDenial, "revoked"},
 		"a no after her yes": {pendingRequest(alice, approvalBy(carol, rule)), rules.EntryDenial, "revoked"},
 	} {
-		step, err := d.planDecision(c.k, carol, d.seenToken(c.k.Request, d.rules[0], carol),
+		step, err := d.planDecision(c.k, carol, d.seenToken(c.k.Request, d.rules()[0], carol),
 			carol.newEntry(c.k, c.answer, ""), &duplicateWarning{})
 		if got := effectOf(step); err != nil || got != c.want {
 			t.Errorf("%s: got %s and %v, want %s", name, got, err, c.want)
 		}
 	}
 	known := pendingRequest(alice)
-	step, err := d.planDecision(known, carol, d.seenToken(known.Request, d.rules[0], bob),
+	step, err := d.planDecision(known, carol, d.seenToken(known.Request, d.rules()[0], bob),
 		carol.newEntry(known, rules.EntryApproval, ""), &duplicateWarning{})
 	if driver.ClassOf(err) != driver.ErrExpired || effectOf(step) != "nothing" { // [Q2]
 		t.Errorf("a yes to what Bob saw: got %s and %v", effectOf(step), err)

@@ -134,7 +134,9 @@ func TestProxyLeavesOtherRequestsAlone(t *testing.T) {
 		w.await(&a.proxy.log, a.call("waiting", createTool, `{}`).id)
 		w.wantText(a.proxy.log.String(), live)
 		w.wantNoText(a.proxy.log.String(), named, test, otherKind)
-		w.equal("a repeat in another environment", a.call("waiting", createTool, creditArgs).id, test)
+		w.approve(test)
+		w.wantText(a.call("", createTool, creditArgs).text, "another environment", "--name ")
+		w.wantCalls(0)
 	})
 }
 

@@ -130,7 +130,7 @@ func TestLimitWithAnUnlikelyCurrencyGetsAWarning(t *testing.T) {
 		"1 200.50 USD": true, "1 200": true, "20.00 USD per day": true, "20.00 USD": false, "20": false,
 		"20.00 USD/day": true, "20 €": false,
 	} {
-		c, err := Load(write(t, validConfig+"approvals: [{kind: pay, up_to: '"+limit+"'}]"), nil)
+		c, err := Load(write(t, validConfig+"kinds: {pay: {}}\napprovals: [{kind: pay, up_to: '"+limit+"'}]"), nil)
 		if err != nil || strings.Contains(strings.Join(c.Warnings(), "\n"), "matches nothing") != want {
 			t.Errorf("%s: the warnings are %q; error: %v", limit, c.Warnings(), err)
 		}
@@ -150,7 +150,7 @@ func TestErrorNamesAMergeKey(t *testing.T) {
 	}
 }
 
-func TestEmptyValueThatCanLoosenACheckIsAWarning(t *testing.T) {
+func TestEmptyValueIsAnError(t *testing.T) {
 	const base = "store: sqlite:pawl.db\ncredentials: {app: {token_file: token, principal: ann, rights: [execute]}}\n"
 	for text, key := range map[string]string{
 		`approvals: [{kind: a.b, free: true, up_to: ""}]`:                     "up_to",
@@ -164,14 +164,14 @@ func TestEmptyValueThatCanLoosenACheckIsAWarning(t *testing.T) {
 		`identity_providers: {i: {audience: a, keys: k, generation: ""}}`:     "generation",
 		`console: {url: /console/, proxy: {tenant_header: ""}}`:               "tenant_header",
 		`webhooks: {bank: {secret_file: s, kind: a.b, for: {principal: ""}}}`: "for.principal",
-		`people: {ann: {display_name: ""}}`:                                   "",
-		`monitoring_listen: ""`:                                               "",
-		`notify: {url: "", link: "", proxy: ""}`:                              "",
+		`people: {ann: {display_name: ""}}`:                                   "display_name",
+		`monitoring_listen: ""`:                                               "monitoring_listen",
+		`notify: {url: "", link: "", proxy: ""}`:                              "link",
 		`identity_providers: {i: {audience: a, keys: k, issuers: [""]}}`:      "",
 	} {
-		got := diagnostics(Load(write(t, base+text), nil))
-		if strings.Contains(got, key+" is empty") != (key != "") {
-			t.Errorf("%s: got %q, want a warning about %q", text, got, key)
+		_, err := Load(write(t, base+text), nil)
+		if strings.Contains(fmt.Sprint(err), key+" is empty") != (key != "") {
+			t.Errorf("%s: got %v, want an error about %q", text, err, key)
 		}
 	}
 }

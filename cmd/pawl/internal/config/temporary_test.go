@@ -25,7 +25,7 @@ strict_kinds: true
 approvals: [{kind: refund.create, role: lead, start_at_once: true}]
 `), 0o600))
 	want := Config{
-		StrictKinds: true,
+		StrictKinds: new(true),
 		Kinds:       map[string]Kind{"refund.create": {}, "deploy": {CallTimeout: time.Minute}},
 		Approvals:   []Rule{{Kind: "refund.create", Role: "lead"}},
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -112,7 +113,7 @@ func TestKeptAliasesGrantNothing(t *testing.T) { // [Q3] [Q11]
 	})
 }
 
-func TestWarningOfUnlistedApprovers(t *testing.T) { // [Q3]
+func TestUnlistedApprovers(t *testing.T) { // [Q3]
 	const (
 		login   = "identity_providers: {login: {audience: pawl, keys: keys.json, rights: {staff: [approve]}}}\n"
 		office  = "  office: {token_file: bob.token, rights: [approve, on_behalf]}\n"
@@ -121,7 +122,7 @@ func TestWarningOfUnlistedApprovers(t *testing.T) { // [Q3]
 		signIn  = `sign-in at "login"`
 	)
 	jwtApplication := strings.Replace(login, "staff:", "apps: [execute, on_behalf], staff:", 1)
-	unlisted := regexp.MustCompile(`aren't listed in people .* \(through (.*)\)|$`)
+	unlisted := regexp.MustCompile(`aren't listed in people .*(?:through|after a) ([^)]*)\)|$`)
 	d := deployBob(t)
 	d.identityProvider()
 	for configuration, want := range map[string]string{
@@ -137,18 +138,23 @@ func TestWarningOfUnlistedApprovers(t *testing.T) { // [Q3]
 		appCredential + login + "approvals: [{kind: pay, only_asker: true}]":    "",
 		appCredential + login + "approvals: [{kind: pay, self_approval: true}]": "",
 	} {
-		check := func(when string, warnings []string) {
-			if got := unlisted.FindStringSubmatch(strings.Join(warnings, "\n"))[1]; got != want {
-				t.Errorf("%s\n%s, the warning names %q, want %q", configuration, when, got, want)
+		check := func(when string, err error, warnings []string) {
+			findings := strings.Join(warnings, "\n")
+			if want == signIn {
+				findings = fmt.Sprint(err)
+			}
+			if got := unlisted.FindStringSubmatch(findings)[1]; got != want {
+				t.Errorf("%s\n%s, the finding names %q, want %q", configuration, when, got, want)
 			}
 		}
-		report, _ := Check(t.Context(), d.load(configuration)) // it has the warnings although the store is missing
-		check("in a check", report.Warnings)
-		d.withServer(configuration, func(p *process) {
-			check("at the start", p.warnings)
-			p.warnings = nil // as after SIGHUP
-			must.Succeed(d, p.reload(t.Context(), d.load(configuration)))
-			check("after a reload", p.warnings)
+		report, err := Check(t.Context(), d.load(configuration)) // it has the findings although the store is missing
+		check("in a check", err, report.Warnings)
+		d.withServer(appCredential, func(p *process) {
+			err := p.reload(t.Context(), d.load(configuration))
+			check("after a reload", err, p.warnings)
+			if (err != nil) != (want == signIn) {
+				t.Errorf("%s\nthe reload returns %v", configuration, err)
+			}
 		})
 	}
 }

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,7 +36,7 @@ func TestTokensAuthenticateAsConfigured(t *testing.T) {
 	d.write("carol.token", "0123456789abcdef")
 	d.write("pawl.yaml", `store: sqlite:pawl.db
 credentials:
-  carol: {token_file: carol.token, rights: [audit], principal: carol, tenant: acme, identity_provider: login, kinds: [a], requests_per_second: 7}
+  carol: {token_file: carol.token, rights: [execute], principal: carol, tenant: acme, identity_provider: login, kinds: [a], requests_per_second: 7}
 identity_providers:
   login: {audience: pawl, keys: keys.json, user: email, tenant: org, generation: sid, scopes: groups, rights: {agents: [execute]}, issuers: [b]}
 `)
@@ -58,7 +60,7 @@ identity_providers:
 		},
 		"0123456789abcdef": {
 			Caller: pawl.Caller{Principal: "carol", Tenant: "acme", IdentityProvider: "login"}, Name: "carol", Rate: 7,
-			Rights: []service.Right{service.Audit}, Limits: pawl.Limits{Kinds: []string{"a"}},
+			Rights: []service.Right{service.Execute}, Limits: pawl.Limits{Kinds: []string{"a"}},
 		},
 	} {
 		got, err := a.authenticate(t.Context(), token)
@@ -72,22 +74,20 @@ identity_providers:
 func TestServe_RereadsRotatedTokenFile(t *testing.T) {
 	d := &deployment{T: t, dir: t.TempDir()}
 	d.write("carol.token", "the-first-token-1")
-	d.write("pawl.yaml", "store: sqlite:pawl.db\ncredentials:\n  carol: {token_file: carol.token, rights: [audit]}\n")
-	c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
 	synctest.Test(t, func(t *testing.T) {
-		var p process
-		if err := p.applyConfig(t.Context(), c); err != nil {
-			t.Fatal(err)
-		}
-		go p.reloadUntil(t.Context())
-		d.write("carol.token", "the-second-token-2")
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if _, err := p.auth.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
-			t.Error(err)
-		}
+		d.T = t
+		d.withServer("", func(p *process) {
+			ctx, stop := context.WithCancel(t.Context())
+			var reloading sync.WaitGroup
+			defer reloading.Wait()
+			defer stop()
+			reloading.Go(func() { p.reloadUntil(ctx) })
+			d.write("carol.token", "the-second-token-2")
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if _, err := p.auth.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
+				t.Error(err)
+			}
+		})
 	})
 }

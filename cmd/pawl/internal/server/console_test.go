@@ -176,18 +176,12 @@ func TestConsole_ReportsOverprivilegedCredentials(t *testing.T) {
 	const (
 		tokens = "console: {url: /console/, tokens: true}\n"
 		bob    = "  bob: {token_file: proxy.secret, principal: bob, tenant: acme, "
-		all    = `"bob" sees all tenants`
 	)
 	for _, c := range []struct {
 		lines, text string
 		want        bool
 	}{
 		{bob + "rights: [execute]}\n" + d.withProxy("/console/", ""), "is also the secret of the console's proxy", true},
-		{bob + "rights: [audit]}\n" + tokens, all, true},
-		{bob + "rights: [operate]}\n" + tokens, all, true},
-		{bob + "rights: [audit], tenants: [acme]}\n" + tokens, "sees all", false},
-		{bob + "rights: [approve]}\n" + tokens, all, false},
-		{bob + "rights: [audit]}\n", all, false},
 		{tokens + "notify: {format: slack, url: 'https://127.0.0.1/', allow_addresses: [127.0.0.0/8]}", "<nil>", true}, // a path can't be a link
 	} {
 		f, err := Check(t.Context(), d.load(c.lines))

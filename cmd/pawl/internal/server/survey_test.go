@@ -226,8 +226,8 @@ approvals: [{kind: mail, people: 1, answer_within: 1440m, amount: sum}, {role: "
 			}
 		}
 		must.Succeed(d, p.reload(t.Context(), d.load(strings.Replace(base, "5 USD", "6 USD", 1))))
-		if scrape(p) != first {
-			t.Error("the fingerprint has a rule that applies only after a restart")
+		if scrape(p) == first {
+			t.Error("the fingerprint lacks a reloaded rule")
 		}
 	})
 }
@@ -246,7 +246,7 @@ func TestSurveyTriesACredentialOnlyInItsTenants(t *testing.T) {
 			lines += d.token(fmt.Sprint(name, n), fmt.Sprintf(fields, n))
 		}
 	}
-	d.withServer(lines+"approvals: [{kind: pay}]", func(p *process) {
+	d.withServer(lines+"kinds: {pay: {}}\napprovals: [{kind: pay}]", func(p *process) {
 		s, simulations := p.newSurveyor(), 0
 		s.simulate = func(r desk.ResolvedRule, tenant string) *desk.Simulation {
 			simulations++
