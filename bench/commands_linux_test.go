@@ -65,7 +65,7 @@ func runBurst(b *testing.B, binary string, commands int, total *burstCounts) {
 	var started []*exec.Cmd
 	for n := range commands {
 		c := onOneCore(binary, "run", "--store", "sqlite:"+path,
-			"--kind", "report.send", "--for", "cron", "--key", strconv.Itoa(n), "--", "true")
+			"--kind", "report.send", "--for", "cron", "--details", "{}", "--key", strconv.Itoa(n), "--", "true")
 		must.Succeed(b, c.Start())
 		started = append(started, c)
 	}

@@ -30,6 +30,7 @@ func BenchmarkMove(b *testing.B) {
 	const config = `
 store: sqlite:pawl.db
 credentials: {app: {token_file: unused.token, principal: app, rights: [execute]}}
+strict_kinds: false
 approvals: [{kind: refund, free: true}]`
 	must.Succeed(b, os.WriteFile(filepath.Join(dir, "pawl.yaml"), []byte(config), 0o600))
 	pawl("migrate", "--create")

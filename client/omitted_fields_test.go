@@ -1,7 +1,8 @@
 package client_test
 
 import (
-	"log/slog"
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -10,35 +11,32 @@ import (
 	"github.com/pawl-go/pawl/client"
 )
 
-func TestGateAndClientWarnOnceOfAnOmittedField(t *testing.T) { // [A5]
-	type creditWithFee struct {
-		credit
-		fee string
+type creditWithAddress struct {
+	credit
+	Address *struct{ street string }
+}
+
+type addressHandler struct{}
+
+func (addressHandler) Perform(context.Context, pawl.Call[creditWithAddress]) (pawl.Outcome, error) {
+	return pawl.Succeeded("cr_1"), nil
+}
+
+func TestOmittedFieldIsRejectedBeforeAnyValueHasIt(t *testing.T) { // [A5]
+	w := newFixture(t)
+	url := w.serve(t, nil)
+	handler := pawl.Handle(addressHandler{})
+	_, gateErr := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true}, handler)
+	_, clientErr := client.Open(url, token, nil, handler)
+	for _, err := range []error{gateErr, clientErr} {
+		if !errors.Is(err, pawl.ErrMisconfigured) || !strings.Contains(err.Error(), `tag it json:"-"`) {
+			t.Errorf("the registration returns %v", err)
+		}
 	}
-	intent := creditWithFee{credit{"A", "1.00"}, "0.25"}
+
+	intent := creditWithAddress{credit: credit{"A", "1.00"}}
 	approval := pawl.Approval{ID: "ticket-42", By: "bob", For: alice, Intent: intent, Lifetime: time.Hour}
-	request := pawl.Request{Under: pawl.Key("order-17"), Caller: alice, Intent: intent}
-	for method, call := range map[string]func(gate) (any, error){
-		"Issue":   func(g gate) (any, error) { return g.Issue(t.Context(), approval) },
-		"Execute": func(g gate) (any, error) { return g.Execute(t.Context(), request) },
-	} {
-		var log strings.Builder
-		w, logger := newFixture(t), slog.New(slog.NewTextHandler(&log, nil))
-		local, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: logger}, pawl.Handle(w))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = local.Close() })
-		for _, g := range []gate{local, open(t, w.serve(t, nil), token, &client.Options{Logger: logger})} {
-			log.Reset()
-			for range 2 {
-				if _, err := call(g); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if strings.Count(log.String(), "creditWithFee fields=[fee]") != 1 {
-				t.Errorf("%T.%s logged %q, want one warning about the fee", g, method, &log)
-			}
-		}
+	if _, err := open(t, url, token, nil).Issue(t.Context(), approval); !errors.Is(err, pawl.ErrInvalid) {
+		t.Errorf("without a handler, Issue returns %v", err)
 	}
 }

@@ -67,11 +67,13 @@ func TestListNeverReadsLikeAnotherListOrAString(t *testing.T) {
 	}
 }
 
-func TestRequestOfAnyKindShowsItsDirectory(t *testing.T) {
-	r := requestView{Review: approvals.Review{Kind: "command.run", Directory: "/srv/shop"}}
-	var page strings.Builder
-	err := parsePages().ExecuteTemplate(&page, "decision facts", &pageContext{console: &Console{}, Data: r})
-	if err != nil || !strings.Contains(page.String(), r.Directory) {
-		t.Errorf("got %s, %v", page.String(), err)
+func TestOnlyAToolCallShowsItsDirectory(t *testing.T) {
+	for kind, want := range map[string]bool{"mcp.call": true, "command.run": false} {
+		r := requestView{Review: approvals.Review{Kind: kind, Directory: "/srv/shop"}}
+		var page strings.Builder
+		err := parsePages().ExecuteTemplate(&page, "decision facts", &pageContext{console: &Console{}, Data: r})
+		if err != nil || strings.Contains(page.String(), r.Directory) != want {
+			t.Errorf("%s: got %s, %v", kind, page.String(), err)
+		}
 	}
 }

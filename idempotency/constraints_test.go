@@ -20,8 +20,6 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-const foreignKeyWarning = "ignore your foreign keys"
-
 func loggingGate(t *testing.T, store driver.Store, log *strings.Builder) *pawl.Gate {
 	config := &pawl.Config{Passive: true, Logger: slog.New(slog.NewTextHandler(log, nil))}
 	gate := must.Value(pawl.New(t.Context(), store, config))
@@ -31,9 +29,13 @@ func loggingGate(t *testing.T, store driver.Store, log *strings.Builder) *pawl.G
 
 // openLoggingSQLite returns a database whose store and gate write to log.
 func openLoggingSQLite(t *testing.T, name string, log *strings.Builder) database {
+	return openSQLiteWith(t, name, log, nil)
+}
+
+func openSQLiteWith(t *testing.T, name string, log *strings.Builder, foreignKeys *bool) database {
 	path := filepath.Join(t.TempDir(), name)
 	logger := slog.New(slog.NewTextHandler(log, nil))
-	options := sqlitestore.Options{Timings: timingstest.LongTransactions(), Logger: logger}
+	options := sqlitestore.Options{Timings: timingstest.LongTransactions(), Logger: logger, ForeignKeys: foreignKeys}
 	store := must.Value(sqlitestore.Create(t.Context(), path, &options))
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	db := open(t, path)
@@ -90,17 +92,23 @@ func TestForeignKeys_Postgres(t *testing.T) {
 	testForeignKeysAreEnforced(t, db, &log, "sqlstate=23503")
 }
 
-func TestForeignKeys_IgnoredOnSQLiteWithOneWarning(t *testing.T) {
+func TestForeignKeys_DeclaredOnSQLite(t *testing.T) {
+	var log strings.Builder
+	testForeignKeysAreEnforced(t, openSQLiteWith(t, "pawl.db", &log, new(true)), &log, "result_code=787")
+
+	db := openSQLiteWith(t, "pawl.db", &log, new(false))
+	db.createCredit(t)
+	db.wantCredits(t, "200 credits: 1", "delete", "DELETE FROM accounts")
+}
+
+func TestForeignKeys_UndeclaredOnSQLite(t *testing.T) {
 	var log strings.Builder
 	db := openLoggingSQLite(t, "pawl.db", &log)
 	db.createCredit(t)
-	if log.Len() > 0 {
-		t.Errorf("the store's own tables cause a warning: %s", &log)
-	}
-	db.wantCredits(t, "200 credits: 1", "delete", "DELETE FROM accounts", "CREATE TABLE notes (text)")
-	db.wantCredits(t, "200 credits: 1", "read")
-	if strings.Count(log.String(), foreignKeyWarning) != 1 {
-		t.Errorf("want one warning:\n%s", &log)
+	route := newRoute(db.inTx, func(http.ResponseWriter, *http.Request) { t.Error("the handler ran") })
+	route.post()
+	if !strings.Contains(log.String(), "Options.ForeignKeys") {
+		t.Errorf("the log doesn't name the option:\n%s", &log)
 	}
 }
 

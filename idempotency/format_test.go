@@ -51,14 +51,14 @@ func TestFormatOfResponse(t *testing.T) {
 		status: 201,
 		headerChanges: []headerChange{
 			{verb: verbSet, name: "Location", values: []string{"/caf\u00e9\t\"\xff"}},
-			{verb: verbAdd, name: "Set-Cookie", values: []string{"a=1", "b=2"}},
+			{verb: verbAdd, name: "Link", values: []string{"a=1", "b=2"}},
 			{verb: verbRemove, name: "Server", values: []string{}},
 		},
 		trailerChanges: []headerChange{{verb: verbSet, name: "Checksum", values: []string{"1"}}},
 		body:           []byte("made\n\n\x00"),
 	}
 	const kept = "HTTP 201\nset\t\"Location\"\t\"/caf\u00e9\\t\\\"\\xff\"\n" +
-		"add\t\"Set-Cookie\"\t\"a=1\"\t\"b=2\"\nremove\t\"Server\"\n\n" +
+		"add\t\"Link\"\t\"a=1\"\t\"b=2\"\nremove\t\"Server\"\n\n" +
 		"set\t\"Checksum\"\t\"1\"\n\nmade\n\n\x00"
 	formattest.WantBytes(t, string(r.encode()), kept)
 	formattest.WantBytes(t, string(r.statusLine()), "HTTP 201\n")

@@ -73,8 +73,7 @@ func TestResponseIsPreservedByteForByte(t *testing.T) {
 		"trailers":   withTrailers(echo201),
 		"odd header": func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
-			h["lower-case"], h["Content-Type"], h["Set-Cookie"] = []string{"\xff\t\"\n", ""}, nil,
-				append(h["Set-Cookie"], "a=1", "b=2")
+			h["lower-case"], h["Content-Type"], h["Link"] = []string{"\xff\t\"\n", ""}, nil, []string{"a=1", "b=2"}
 			h.Add("Vary", "Accept")
 			h.Set("Cache-Control", "no-store")
 			h.Del("Server")
@@ -148,4 +147,15 @@ func FuzzResponse(f *testing.F) {
 			t.Error(whole, diff)
 		}
 	})
+}
+
+func TestCookieIsNeverStored(t *testing.T) { // [S2]
+	r := response{
+		status:         200,
+		headerChanges:  diffHeaders(http.Header{}, http.Header{"Set-Cookie": {"session=hunter2"}}),
+		trailerChanges: []headerChange{{verb: verbSet, name: "set-cookie", values: []string{"session=hunter2"}}},
+	}
+	if stored := string(r.encode()); strings.Contains(stored, "hunter2") {
+		t.Errorf("the stored response is %q", stored)
+	}
 }

@@ -27,7 +27,7 @@ func wantExit(t *testing.T, store, line string, code int, words ...string) {
 	}
 }
 
-const admitKey = "task admit --key order-17 --for ci --kind k"
+const admitKey = "task admit --key order-17 --for ci --details {} --kind k"
 
 // No command reports a store as healthy if its rows were written with another secret.
 func TestCheck_DetectsChangedSecret(t *testing.T) { // [A2]

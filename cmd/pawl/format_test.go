@@ -6,14 +6,15 @@ import "testing"
 func TestFormatOfCommandRequest(t *testing.T) {
 	c := &runCommand{}
 	c.Ask = true
+	c.Grant = "v1"
 	c.Command = []string{"./deploy.sh", "caf\u00e9 <1>"}
 	c.Details = `{"version": "1.2"}`
 	err := c.addCommandToIntent()
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := c.Grant + " " + c.Kind + " " + c.Details
-	want := "run-33309b0590e5 command.run {\"command\":[\"./deploy.sh\",\"caf\u00e9 <1>\"],\"version\":\"1.2\"}"
+	got := c.Kind + " " + c.Details
+	want := "command.run {\"command\":[\"./deploy.sh\",\"caf\u00e9 <1>\"],\"version\":\"1.2\"}"
 	if got != want {
 		t.Errorf("got %+q, want %+q", got, want)
 	}

@@ -14,7 +14,7 @@ func TestMovePage(t *testing.T) {
 	t.Parallel()
 	d := newGuideDir(t)
 	target := "'" + pgtest.NewDatabase(t) + "'"
-	d.run("pawl migrate --create; pawl run --key k --kind mail.send --for ci -- true")
+	d.run("pawl migrate --create; pawl run --key k --details {} --kind mail.send --for ci -- true")
 	move := blocksIn(t, "operating/move-to-postgres.md", "sh")[0]
 	for range 2 {
 		d.run(strings.Replace(move, "postgres://pawl@db.example.com/pawl", target, 1))

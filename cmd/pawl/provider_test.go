@@ -222,7 +222,7 @@ func TestRetainKeysWarnsIfTheProviderRemembersOperations(t *testing.T) {
 host: https://billing.example.com
 example: {to: A}
 request: {path: "/{{operation_id}}", idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
-record: {result: id, details: {to: to}}
+record: {status: none, result: id, details: {to: to}}
 `
 	d := newGuideDir(t)
 	d.write("a.yaml", file)

@@ -38,8 +38,8 @@ func slowCommits(t *testing.T, commitDelay time.Duration) {
 	}
 	scripts := map[string]string{
 		"run with a key": `
-			pawl run --key "$NAME" --for ci --kind db.migrate -- sh -c 'echo ran >>calls'
-			pawl run --key "$NAME" --for ci --kind db.migrate -- sh -c 'echo ran >>calls'`,
+			pawl run --key "$NAME" --for ci --details {} --kind db.migrate -- sh -c 'echo ran >>calls'
+			pawl run --key "$NAME" --for ci --details {} --kind db.migrate -- sh -c 'echo ran >>calls'`,
 		"run with a grant": `
 			pawl run --grant "$NAME" --for ci -- sh -c 'echo ran >>calls'
 			pawl run --grant "$NAME" --for ci -- sh -c 'echo ran >>calls'`,

@@ -90,3 +90,14 @@ func TestRenamedToolLeavesNoRule(t *testing.T) { // [T1]
 		wantExempt("get_note", true)
 	})
 }
+
+func TestAnotherOriginsSuccessNeverAnswersACall(t *testing.T) { // [T2]
+	withFixture(t, func(w *fixture) {
+		w.setRules() // without approvers for credits
+		w.restartIn("billing-1", "Asked with the test key.")
+		w.call("succeeded", "credit", smallCredit)
+		w.restartIn("billing-1", "Asked with the live key.")
+		w.wantText(w.call("", "credit", smallCredit).text, "started nothing", "ran in another environment")
+		w.wantToolCalls(1)
+	})
+}

@@ -133,7 +133,7 @@ func consolePages() []string {
 // commands run directly on the store.
 func commands() []string {
 	return []string{
-		`run --key {new} --for alice --kind shell.run -- go version`,
+		`run --key {new} --for alice --details {} --kind shell.run -- go version`,
 		`ask {new} --for alice --kind small.refund --details {}`,
 		`approvals --by bob`,
 		`approvals --by bob --for carol`,

@@ -71,6 +71,7 @@ func credentialOf(name string) service.Credential {
 
 const configuration = `store: %q
 credentials: {app: {token_hashes: [%q], principal: app, rights: [execute, approve]}}
+strict_kinds: false
 approvals: [{kind: credit.create, max_waiting: 1000}, {kind: small.refund, free: true}, {kind: mcp.read, free: true}]
 `
 

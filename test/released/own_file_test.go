@@ -15,7 +15,7 @@ func (v versions) testOwnFile(t *testing.T) {
 	migrate := []string{"migrate", "--store", "sqlite:app.db"}
 	pay := func(file string) []string {
 		return []string{
-			"run", "--store", "sqlite:" + file, "--key", "refund-17", "--kind", "refund", "--for", "shop", "--",
+			"run", "--store", "sqlite:" + file, "--details", "{}", "--key", "refund-17", "--kind", "refund", "--for", "shop", "--",
 			"sh", "-c", "echo paid >> payments",
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -26,9 +27,12 @@ func (v versions) testProviderFiles(t *testing.T) {
 	for _, file := range append(files, filepath.Join("testdata", "provider.yaml")) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
-			path := write(t, t.TempDir(), "provider.yaml", hostRewriter(t)(text))
 			compare(t, v.released, v.current, func(t *testing.T, binary string) apiSurface {
-				return dryRun(t, binary, path)
+				own := hostRewriter(t)(text)
+				if binary == v.current && !strings.Contains(own, "\n  status:") { // the changelog's upgrade step
+					own = strings.Replace(own, "\nrecord:\n", "\nrecord:\n  status: none\n", 1)
+				}
+				return dryRun(t, binary, write(t, t.TempDir(), "provider.yaml", own))
 			})
 		})
 	}

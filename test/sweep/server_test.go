@@ -45,6 +45,7 @@ kinds:
   credit.server: {provider_file: provider.yaml}
   claude.tool: {call_timeout: 5m}
   mcp.call: {call_timeout: 5m}
+strict_kinds: false
 approvals:
   - {kind: credit.create, max_waiting: 1000}
   - {kind: credit.server}
@@ -58,7 +59,7 @@ host: %s
 call_timeout: 1m
 example: {run: run-1}
 request: {path: "/{{details.run}}", idempotency_key: none, json: {run: "{{details.run}}"}, succeeded: [200], refused: [400]}
-record: {result: id, details: {run: run}}
+record: {status: none, result: id, details: {run: run}}
 `
 
 // server is a pawl serve that runs can share, with the files that the clients need.

@@ -72,6 +72,7 @@ listen: %s
 log_level: error
 credentials:
   torture: {token_hashes: [%x], rights: [issue, revoke, execute, evidence, on_behalf, approve], signs_people_in: true, requests_per_second: 100000}
+strict_kinds: false
 approvals:
   - {kind: %s, people: 2, max_waiting: 100000}
   - {kind: %[9]s, up_to: "%[10]s", free: true, per_day: %[11]d}

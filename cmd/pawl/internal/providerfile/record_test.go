@@ -73,7 +73,7 @@ func TestResponseIsComparedOnlyWhereItHasMoney(t *testing.T) { // [G8]
 host: https://billing.example.com
 example: {to: {bank: B, currency: USD, parts: [{amount: 5, note: a}]}}
 request: {path: /pay, idempotency_key: none, json: {to: "{{details.to}}"}, succeeded: [201]}
-record: {details: {to: to}}`)
+record: {status: none, details: {to: to}}`)
 	for body, want := range map[string]pawl.Status{
 		`{}`:                              pawl.StatusSucceeded,
 		`{"to": null}`:                    pawl.StatusSucceeded,
@@ -194,38 +194,6 @@ func TestWebhookThatCanNeverMatchIsReported(t *testing.T) {
 	}
 }
 
-func TestSampleThatLooksPendingIsReported(t *testing.T) {
-	p := must.Value(Load(shippedFiles+"resend-email.yaml", discardWarnings))
-	for body, want := range map[string]int{
-		`{"id":"1","status":"sent"}`:             0,
-		`{"id":"1","batch":{"state":"PENDING"}}`: 1,
-		`id=1&status=queued`:                     1,
-	} {
-		warnings := 0
-		must.Value(p.ReadSample([]byte(body), func(texts ...string) { warnings += len(texts) }))
-		if warnings != want {
-			t.Errorf("%s got %d warnings", body, warnings)
-		}
-	}
-}
-
-func TestSampleThatLooksFailedIsReported(t *testing.T) {
-	p := must.Value(Load(shippedFiles+"resend-email.yaml", discardWarnings))
-	for body, want := range map[string]bool{
-		`{"id":"1","status":"failed"}`:                     true,
-		`{"id":"1","email":{"state":"DECLINED"}}`:          true,
-		`{"id":"1","payout_status":"payment_failed"}`:      true,
-		`{"id":"1","status":"canceled"}`:                   false,
-		`{"id":"1","status":"sent","avs_status":"failed"}`: false,
-	} {
-		var warnings string
-		must.Value(p.ReadSample([]byte(body), func(texts ...string) { warnings += strings.Join(texts, "\n") }))
-		if strings.Contains(warnings, "record.status") != want {
-			t.Errorf("%s got the warnings %q", body, warnings)
-		}
-	}
-}
-
 func TestParseTime(t *testing.T) {
 	for _, text := range []string{
 		"1700000000", "1700000000.5", "1700000000999", "2023-11-14T22:13:20Z", "Tue, 14 Nov 2023 23:13:20 +0100",
@@ -255,4 +223,13 @@ func TestWebhookKeepsTheFailuresCode(t *testing.T) { // [S2]
 			}
 		}
 	}
+}
+
+func TestFileMustDeclareItsStatus(t *testing.T) {
+	const status = "status: s, succeeded: [paid], failed: [declined], "
+	_, err := Load(writeEdited(t, status, ""), func(...string) {})
+	if err == nil || !strings.Contains(err.Error(), "record.status is missing") {
+		t.Errorf("without a status, the error is %v", err)
+	}
+	must.Value(Load(writeEdited(t, status, "status: none, "), func(...string) {}))
 }

@@ -20,13 +20,13 @@ func TestStripeRefundFailsOnlyAfterAFinalDecline(t *testing.T) {
 		{status: 402, body: object{"type": "card_error", "code": "insufficient_funds"}, want: "failed"},
 		{status: 404, body: object{"type": invalid, "code": "resource_missing", "param": "id"}, want: "failed"},
 		{status: 400, body: object{"type": invalid, "param": "amount"}, want: "failed"},
-		// A file can't tell this from a wrong API key, so it retries, and fails the refund when its call window ends.
-		{status: 400, body: object{"type": invalid}, want: "failed", ofFile: "admitted"},
+		{status: 400, body: object{"type": invalid}, want: "failed"},
 		{status: 403, body: object{"type": invalid}, want: "unknown", ofFile: "admitted"},
 
 		{status: 400, body: object{"type": invalid, "code": "approval_required", "param": "amount"}, want: "unknown"},
 		{status: 402, body: object{"type": invalid, "code": "approval_required"}, want: "unknown"},
 		{status: 403, body: object{"type": invalid, "code": "approval_required"}, want: "unknown"},
+		{status: 400, body: object{"type": "idempotency_error"}, want: "unknown"},
 		{status: 400, body: object{"type": invalid, "code": "a_future_code"}, want: "unknown"},
 		{status: 500, body: object{"type": "api_error", "code": "charge_disputed"}, want: "unknown"},
 

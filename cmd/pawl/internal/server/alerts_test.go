@@ -45,7 +45,7 @@ example: {order: 1}
 secret_files: {key: shop.token}
 headers: {Authorization: "Bearer {{secrets.key}}"}
 request: {path: /refunds, idempotency_key: none, json: {order: "{{details.order}}"}, succeeded: [200], refused: [402]}
-record: {result: id}
+record: {status: none, result: id}
 `
 )
 
