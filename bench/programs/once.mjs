@@ -5,13 +5,15 @@ import { randomUUID } from "node:crypto";
 import { Agent, request } from "node:http";
 import { createInterface } from "node:readline";
 
-const { Pawl } = await import(process.argv[2]);
+const { Done, Pawl } = await import(process.argv[2]);
 
 const details = { account: "A-1187", amount: "250.00" };
 const headers = { Authorization: `Bearer ${process.env.PAWL_TOKEN}`, "Content-Type": "application/json" };
 const agent = new Agent({ keepAlive: true });
 const credit = async () => ({ id: "cr_8812" });
-const action = new Pawl().action("credit.create", { perform: credit, find: credit });
+const schema = { "~standard": { version: 1, validate: (value) => ({ value }) } };
+const outcome = (record) => new Done(record);
+const action = new Pawl().action("credit.create", { details: schema, perform: credit, find: credit, outcome });
 
 function post(path, body, headers) {
   return new Promise((resolve, reject) => {

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from pawl_client import Call, Pawl
+from pawl_client import Call, Done, Pawl
 
 DETAILS = {"account": "A-1187", "amount": "250.00"}
 HEADERS = {"Authorization": "Bearer " + os.environ["PAWL_TOKEN"], "Content-Type": "application/json"}
@@ -29,7 +29,7 @@ async def credit_async(call: Call | None, account: str, amount: str) -> dict[str
     return {"id": "cr_8812"}
 
 
-action = pawl.action("credit.create", find=credit)(credit_async if sys.argv[1] == "async" else credit)
+action = pawl.action("credit.create", find=credit, outcome=Done)(credit_async if sys.argv[1] == "async" else credit)
 
 
 def post(path: str, body: Any, headers: dict[str, str]) -> Any:

@@ -18,6 +18,7 @@ import (
 // call.
 func fakeClaudeCode(t *testing.T) agent {
 	var settings struct {
+		Env   map[string]string
 		Hooks map[string][]struct {
 			Matcher string
 			Hooks   []struct{ Command string }
@@ -31,6 +32,9 @@ func fakeClaudeCode(t *testing.T) agent {
 	write(t, read(t, "python", "claude_hook.py"), hooks, "claude_hook.py")
 	return func(t *testing.T, dir string, env []string, user ...string) string {
 		env = append(env, "HOME="+dir, "CLAUDE_PROJECT_DIR="+project, "PAWL_TOKEN="+token("claude"))
+		for name, value := range settings.Env {
+			env = append(env, name+"="+value)
+		}
 		if len(user) > 0 {
 			write(t, `{"account": "A-1187", "amount": "250.00"}`, dir, pausedStateFile)
 		}
@@ -76,6 +80,25 @@ func TestClaudeHookRejectsShellTools(t *testing.T) {
 		out, err := hook.CombinedOutput()
 		if hook.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), "can't protect a shell tool") {
 			t.Errorf("for %s, the hook ended with %v: %s", tool, err, out)
+		}
+	}
+}
+
+func TestClaudeHookRequiresItsSettings(t *testing.T) {
+	t.Parallel()
+	python := requireEnv(t, "langgraph") + "/bin/python"
+	for _, env := range [][]string{
+		nil,
+		{"CLAUDE_CODE_MCP_AUTO_BACKGROUND_MS=0"},
+		{"CLAUDE_CODE_DISABLE_MCP_TASK_BACKGROUND=1"},
+		{"CLAUDE_CODE_MCP_AUTO_BACKGROUND_MS=5000", "CLAUDE_CODE_DISABLE_MCP_TASK_BACKGROUND=1"},
+	} {
+		hook := command(t, "python", env, python, "claude_hook.py")
+		hook.Stdin = strings.NewReader(`{"session_id": "s1", "hook_event_name": "PreToolUse",
+			"tool_name": "mcp__billing__credit", "tool_use_id": "t1", "tool_input": {}}`)
+		out, err := hook.CombinedOutput()
+		if hook.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), "to env in the settings") {
+			t.Errorf("with %q, the hook ended with %v: %s", env, err, out)
 		}
 	}
 }

@@ -61,3 +61,22 @@ func TestIntentsMatch_Amounts(t *testing.T) {
 		}
 	}
 }
+
+func TestSameMoney_IgnoresCaseOnlyInCurrencyCodes_AndKeepsLeadingZeros(t *testing.T) {
+	for _, c := range []struct {
+		name, a, b string
+		want       bool
+	}{
+		{name: "currency", a: "USD", b: "usd", want: true},
+		{name: "currency", a: "MATIC", b: "matic", want: true},
+		{name: "currency", a: "AbCdEf", b: "abcdef"},
+		{name: "cryptocurrency.address", a: "1BoatSLRHtKN", b: "1boatslrhtkn"},
+		{name: "amount", a: "10.50", b: "10.5", want: true},
+		{name: "amount", a: "010.5", b: "10.5"},
+		{name: "version", a: "1.10", b: "1.1"},
+	} {
+		if got := rules.SameMoney(c.name, c.a, c.b); got != c.want {
+			t.Errorf("%s of %s and %s: got %v, want %v", c.name, c.a, c.b, got, c.want)
+		}
+	}
+}

@@ -112,7 +112,7 @@ func checkCommand(u *terminal, pawl string) {
 	u.await(server, "In a browser")
 	u.stop(server, syscall.SIGTERM)
 	if got := u.run(
-		"echo through | " + pawl + " run --dev --kind echo --for alice --key " + pawl + " -- cat",
+		"echo through | " + pawl + " run --dev --kind echo --for alice --details {} --key " + pawl + " -- cat",
 	); !strings.HasPrefix(got, "through\n") {
 		u.Errorf("%s run printed %q", pawl, got)
 	}
@@ -167,10 +167,10 @@ func (m machine) testTarballs(t *testing.T) {
 // testKits runs the test kits from the built packages. They must find the command there, because it isn't in PATH.
 func (m machine) testKits(t *testing.T) {
 	python := m.newTerminal(t, "*.whl")
-	python.write("kit.py", `from pawl_client import Pawl
+	python.write("kit.py", `from pawl_client import Done, Pawl
 from pawl_client.testing import TemporaryServer
 pawl = Pawl()
-refund = pawl.action("refund.create")(lambda call: "re_1")
+refund = pawl.action("refund.create", outcome=Done)(lambda call: "re_1")
 with TemporaryServer(pawl, approvals=[{"kind": "refund.create"}]) as server:
     refund.ask("17", {}, user="alice")
     assert server.approve("17").value == "re_1"
@@ -178,10 +178,11 @@ with TemporaryServer(pawl, approvals=[{"kind": "refund.create"}]) as server:
 	python.run("python3 -m venv venv && venv/bin/pip install ./*.whl && ! command -v pawl && venv/bin/python kit.py")
 
 	node := m.newTerminal(t, "*.tgz")
-	const source = `import { Pawl } from "pawl-client";
+	const source = `import { Done, Pawl, type Schema } from "pawl-client";
 import { TemporaryServer } from "pawl-client/testing";
 const pawl = new Pawl();
-const refund = pawl.action("refund.create", { perform: () => "re_1" });
+const details: Schema<object> = { "~standard": { version: 1, validate: (value) => ({ value: value as object }) } };
+const refund = pawl.action("refund.create", { details, perform: () => "re_1", outcome: (id) => new Done(id) });
 TemporaryServer.start(pawl, { approvals: [{ kind: "refund.create" }] }).then(async (server) => {
   await refund.ask("17", {}, { user: "alice" });
   console.log((await server.approve("17")).value);

@@ -114,7 +114,7 @@ host: http://` + f.provider + `
 example: {order: "17"}
 code_at: [code]
 request: {path: /refunds, json: {order: "{{details.order}}", key: "{{operation_id}}"}, succeeded: [200]}
-record: {result: id}
+record: {result: id, status: none}
 `
 	if client == viaProviderFile {
 		kind = "provider_file: provider.yaml"

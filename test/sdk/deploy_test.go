@@ -221,7 +221,7 @@ example: {%s}
 request: {path: /credits, headers: {Idempotency-Key: "{{operation_id}}"}, json: {%s}, succeeded: [200]}
 try_later: {statuses: [429], for: 1h}
 lookup: {path: "/credits/{{operation_id}}", absent: [404]}
-record: {result: id, details: {%s}}
+record: {result: id, status: none, details: {%s}}
 `, url, strings.Join(example, ", "), optional, strings.Join(body, ", "), strings.Join(compared, ", "))
 }
 

@@ -94,12 +94,9 @@ func waitsForOutcome(name, hidden string) scenario {
 	}}
 }
 
-// refundStatuses returns the scenarios about refunds that are pending, have failed, or were returned.
+// refundStatuses returns the scenarios about refunds that are pending, or were returned.
 func refundStatuses() []scenario {
 	pending := command{Do: "pend", Reason: "gid://shop/Refund/1"}
-	bare := func(status string) command {
-		return command{Do: "return", Value: details{"id": "re_1", "order": "17", "amount": amount, "status": status}}
-	}
 	return []scenario{
 		// [G7]
 		{name: "a pending refund is never called again", kind: kindConfig{idempotent: true}, play: func(w *fixture) {
@@ -116,26 +113,6 @@ func refundStatuses() []scenario {
 			})
 			a.wantText("unknown", "pending at the provider")
 		}},
-		{name: "a bare refund that is pending or failed isn't done", play: func(w *fixture) {
-			w.provider.stubCalls("find", fixedReply(bare("PENDING")), fixedReply(bare("canceled")))
-			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, w.provider.refundThen(bare("failed"))))
-		}},
-		{
-			name: "a bare pending refund is never called again", kind: kindConfig{idempotent: true},
-			play: func(w *fixture) {
-				w.provider.stubCalls("find", fixedReply(command{Do: "return"}))
-				call := w.provider.refundThen(bare("pending"))
-				w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true}, call))
-			},
-		},
-		{
-			name: "a nested pending refund is never called again", kind: kindConfig{idempotent: true},
-			play: func(w *fixture) {
-				w.provider.stubCalls("find", fixedReply(command{Do: "return"}))
-				call := w.provider.refundThen(command{Do: "return", Value: details{"refund": bare("pending").Value}})
-				w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true, providerDeduplicates: true}, call))
-			},
-		},
 		{name: "an error that is returned instead of raised isn't a success", play: func(w *fixture) {
 			call := w.provider.refundThen(command{Do: "return a refusal"})
 			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, call))

@@ -280,10 +280,12 @@ func outcomes() []scenario {
 				return w.want(a.do(c), "done").Value, w.want(a.do(c), "done").Value
 			}
 			values := []any{
-				nil, "cr_1", "é\n\x00", "\uffff\U0001fffe", false, 0.0, []any{1.5, "a"}, details{"a": details{"b": nil}},
+				"cr_1", "é\n\x00", "\uffff\U0001fffe", false, 0.0, []any{1.5, "a"}, details{"a": details{"b": nil}},
 			}
 			if w.language.name != golang { // its results are bytes
 				values = append(values, "", "123", "null", `{"a":1}`, "NaN")
+			} else { // in the packages, an empty Done leaves the outcome unknown
+				values = append(values, nil)
 			}
 			for i, value := range values {
 				first, repeated := run(fmt.Sprint(i), command{Do: "return", Value: value})

@@ -43,6 +43,7 @@ func newRotation(t *testing.T, s tools) *rotation {
 	must.Succeed(t, os.WriteFile(filepath.Join(r.dir, "cluster.json"), keys, 0o600))
 	config := filepath.Join(r.dir, "pawl.yaml")
 	const provider = "identity_providers: {cluster: {audience: pawl, keys: cluster.json, scopes: sub, " +
+		allIssuers +
 		"rights: {worker: [execute, on_behalf, evidence, audit]}}}\n"
 	must.Succeed(t, os.WriteFile(config, []byte(read(t, config)+provider), 0o600))
 	s.run(t, r.dir, nil, r.binary, "migrate", "--create", "--store", "sqlite:pawl.db")
@@ -145,7 +146,8 @@ func TestClientsOutliveTheirTokens(t *testing.T) {
 		r.startClient(s.python, "token_file.py", "work"), r.startClient(s.node, "token_file.mjs", "work"),
 	}
 	const script = "echo ready; read _"
-	deploy := r.startClient(append(run, "--key", "k", "--kind", "deploy", "--", "/bin/sh", "-c", script)...)
+	deploy := r.startClient(append(run, "--key", "k", "--details", "{}", "--kind", "deploy",
+		"--", "/bin/sh", "-c", script)...)
 	asking := r.startClient(append(run, "--ask", "--grant", "command.run", "--", "/bin/echo", "performed")...)
 	proxy := r.startClient(r.binary, "mcp", "--name", "billing", "--", s.python, "token_file.py", "mcp")
 	proxy.send(`{"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": {"protocolVersion": "2025-06-18", ` +

@@ -15,7 +15,7 @@ from unittest import mock
 from pawl_client import Call, Misconfigured, Pawl, Result
 from pawl_client._clock import Stopwatch
 
-from .support import KIND, TIMEOUT, ServerTestCase, new_id, once, once_async
+from .support import KIND, TIMEOUT, ServerTestCase, new_id, once, once_async, succeeded
 
 
 class ConcurrencyTest(ServerTestCase):
@@ -122,7 +122,8 @@ class ConcurrencyTest(ServerTestCase):
         program = f"""
 import threading, time, pawl_client
 called = threading.Event()
-action = pawl_client.Pawl().action("{KIND}")(lambda call: called.set() or time.sleep(1) or "ran")
+register = pawl_client.Pawl().action("{KIND}", outcome=pawl_client.Done)
+action = register(lambda call: called.set() or time.sleep(1) or "ran")
 threading.Thread(target=lambda: action.once("{id}", {{}}, user="alice"), daemon=True).start()
 called.wait()
 """
@@ -150,7 +151,7 @@ called.wait()
 
     def test_dropped_client_leaves_no_threads(self) -> None:
         before = set(threading.enumerate())
-        once(Pawl().action(KIND)(lambda call: None))
+        once(Pawl().action(KIND, outcome=succeeded)(lambda call: None))
         for thread in set(threading.enumerate()) - before:
             thread.join(TIMEOUT)
             self.assertFalse(thread.is_alive())

@@ -10,8 +10,9 @@ from decimal import Decimal
 from typing import Any
 
 from pawl_client import Call, Invalid, Pawl
+from pawl_client._json import agrees
 
-from .support import KIND, ServerTestCase, new_id, once
+from .support import KIND, ServerTestCase, new_id, once, succeeded
 
 
 class DetailsTest(ServerTestCase):
@@ -25,7 +26,7 @@ class DetailsTest(ServerTestCase):
         for value in (2**53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "9007199254740993", "😀"):
             self.assertEqual(once(action, x=value).value, value)
 
-    def test_details_that_json_omits_are_rejected_or_logged(self) -> None:
+    def test_details_that_json_omits_are_rejected(self) -> None:
         class Form(dict[str, str]):
             def getlist(self, name: str) -> list[str]:
                 return self[name].split("&")
@@ -37,11 +38,8 @@ class DetailsTest(ServerTestCase):
         self.assertRaises(Invalid, once, action, x=Form(order="17&18"))
         price = Money(4000)
         price.currency = "USD"
-        with self.assertLogs("pawl", "WARNING") as logs:
-            for value in (Form(order="17"), price, price):
-                self.assertEqual(once(action, x=value).value, value)
-        self.assertEqual(len(logs.output), 1)
-        self.assertIn("Money in the details", logs.output[0])
+        self.assertRaisesRegex(Invalid, 'attributes of Money in the field "x"', once, action, x=price)
+        self.assertEqual(once(action, x=Form(order="17")).value, {"order": "17"})
 
         class Amount(dict[str, str]):
             __slots__ = ("__cents",)
@@ -49,8 +47,8 @@ class DetailsTest(ServerTestCase):
         class Refund(Amount):
             __slots__ = ()
 
-        with self.assertLogs("pawl", "WARNING"):
-            once(action, x=Refund())
+        for instance in Refund(), dataclasses.make_dataclass("Order", ["id"])("17"):
+            self.assertRaises(Invalid, once, action, x=instance)
 
     def test_details_that_dont_fit_are_refused(self) -> None:
         id, action = new_id(), self.action(lambda call, order: order)
@@ -87,19 +85,28 @@ class DetailsTest(ServerTestCase):
         for perform in function, wrapper, partial, Service(), Service().__call__, Factory, Refund:
             evaluated.clear()
             with self.subTest(perform), closing(Pawl()) as pawl:
-                action = pawl.action(KIND, find=perform)(perform)
+                action = pawl.action(KIND, find=perform, outcome=succeeded)(perform)
                 self.assertEqual(once(action, amount=5).status, "done")
                 self.assertRaises(Invalid, once, action, other=5)
                 self.assertEqual(evaluated, [])
 
     def test_requester_learns_of_an_unclear_amount(self) -> None:
         with closing(Pawl()) as pawl:
-            action = pawl.action("limited")(lambda call, amount, currency: None)
+            action = pawl.action("limited", outcome=succeeded)(lambda call, amount, currency: None)
             result = action.ask(str(uuid.uuid4()), {"amount": 19.99, "currency": "USD"}, user="alice")
         self.assertIn("must be a string", result.text)
 
     def test_invalid_value_is_named(self) -> None:
-        action = Pawl().action(KIND)(lambda call, lines: None)
+        action = Pawl().action(KIND, outcome=succeeded)(lambda call, lines: None)
         for value in (Decimal("1.5"), datetime.date(2026, 3, 1), 2**53):
             with self.assertRaisesRegex(Invalid, 'the field "lines.1.amount" has'):
                 action.once("invalid", {"lines": [{}, {"amount": value}]}, user="alice")
+
+    def test_only_codes_ignore_case_and_only_trailing_zeros_are_dropped(self) -> None:
+        for name, approved, reported, want in [
+            ("currency", "USD", "usd", True),
+            ("cryptocurrency", {"address": "1BoatSLRHt"}, {"address": "1boatslrht"}, False),
+            ("amount", "250.00", "250.0", True),
+            ("amount", "250.00", "0250.00", False),
+        ]:
+            self.assertEqual(agrees({name: approved}, {name: reported}, False), want, reported)

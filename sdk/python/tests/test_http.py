@@ -9,7 +9,7 @@ from unittest import mock
 from pawl_client import Misconfigured, Pawl, Unavailable
 from pawl_client._connection import Connection
 
-from .support import KIND, TIMEOUT, ServerTestCase, once
+from .support import KIND, TIMEOUT, ServerTestCase, once, succeeded
 
 
 class HTTPTest(ServerTestCase):
@@ -18,7 +18,7 @@ class HTTPTest(ServerTestCase):
         with socket.create_server(("127.0.0.1", 0)) as silent:
             pawl = Pawl(f"http://127.0.0.1:{silent.getsockname()[1]}", deadline=0.05)
             self.addCleanup(pawl.close)
-            action = pawl.action(KIND)(lambda call: None)
+            action = pawl.action(KIND, outcome=succeeded)(lambda call: None)
             self.assertRaisesRegex(Unavailable, "deadline", action.once, "a", {})
             self.assertRaisesRegex(Unavailable, "deadline", asyncio.run, action.once_async("a", {}))
 

@@ -21,7 +21,7 @@ class ResultsTest(ServerTestCase):
 
         results = [Refund(Decimal("2.50"), datetime.date(2026, 3, 31)), 2**70, "\ud800", float("nan")]
         action = self.action(lambda call, i: results[i])
-        recorded = [{"amount": "2.50", "day": "2026-03-31"}, 2**70, "\ud800", None]
+        recorded = [{"amount": "2.50", "day": "2026-03-31"}, 2**70, "\ud800", "<not recorded: float>"]
         for i, value in enumerate(recorded):
             result = once(action, i=i)
             self.assertEqual((result.status, result.value), ("done", value))
@@ -37,14 +37,29 @@ class ResultsTest(ServerTestCase):
             (datetime.timedelta(minutes=1), 60),
             (SimpleNamespace(id=1), {"id": 1}),
             ({Decimal(1): 1, (1, 2): 2, None: 3}, {"1": 1, "[1, 2]": 2, "null": 3}),
-            (model(1, threading.Lock()), {"id": 1, "lock": None}),
-            (float("inf"), None),
-            (cycle, [None]),
+            (model(1, threading.Lock()), {"id": 1, "lock": "<not recorded: lock>"}),
+            (float("inf"), "<not recorded: float>"),
+            (cycle, ["<not recorded: list>"]),
         ]
         with self.assertLogs("pawl") as logs:
             result = once(self.action(lambda call: {"id": "re_1", "odd": [given for given, _ in rows]}))
         self.assertEqual(result.value, {"id": "re_1", "odd": [recorded for _, recorded in rows]})
         self.assertIn("of type float, list, lock", str(logs.output))
+
+    def test_response_is_not_recorded(self) -> None:
+        class Response:
+            def __init__(self) -> None:
+                self.headers = {"Set-Cookie": "secret"}
+
+        with self.assertLogs("pawl"):
+            result = once(self.action(lambda call: {"id": "re_1", "response": Response()}))
+        self.assertEqual(
+            (result.status, result.value), ("done", {"id": "re_1", "response": "<not recorded: Response>"})
+        )
+
+    def test_large_bytes_are_replaced_with_a_hash(self) -> None:
+        result = once(self.action(lambda call: bytes(20 << 20)))
+        self.assertEqual((result.status, sorted(result.value)), ("done", ["sha256", "size"]))
 
     def test_result_with_to_dict_is_recorded(self) -> None:
         card = SimpleNamespace(to_dict=lambda: {"last4": "4242"})

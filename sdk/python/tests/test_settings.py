@@ -6,7 +6,7 @@ from unittest import mock
 
 from pawl_client import Invalid, Misconfigured, Pawl
 
-from .support import KIND, ServerTestCase, new_id, once
+from .support import KIND, ServerTestCase, new_id, once, succeeded
 
 
 class SettingsTest(ServerTestCase):
@@ -23,17 +23,17 @@ class SettingsTest(ServerTestCase):
             self.assertRaises(Invalid, action.once, **{"id": "a", "details": {}, "user": "alice", **arguments})
         self.assertRaises(Invalid, action.withdraw, new_id(), user="alice")
         self.assertRaises(Misconfigured, self.action, lambda call: None)
-        self.assertRaises(Misconfigured, self.pawl.action("generator"), lambda call: (yield))
+        self.assertRaises(Misconfigured, self.pawl.action("generator", outcome=succeeded), lambda call: (yield))
         for server, token in [("", "t"), ("pawl:7295", "t"), ("http://a:secret@b", "t"), ("http://b", "a\nsecret")]:
             with self.assertRaises(Misconfigured) as caught:
                 Pawl(server, token)
             self.assertNotIn("secret", str(caught.exception))
 
     def test_mismatched_settings_warn_once(self) -> None:
-        action = self.pawl.action(KIND, timeout=3600, idempotent=True)(lambda call: "ran")
+        action = self.pawl.action(KIND, timeout=3600, idempotent=True, outcome=succeeded)(lambda call: "ran")
         with self.assertLogs("pawl") as logs:
             self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
-            once(Pawl().action(KIND, timeout=300)(lambda call: None))  # it matches
+            once(Pawl().action(KIND, timeout=300, outcome=succeeded)(lambda call: None))  # it matches
         self.assertRegex("\n".join(logs.output), r"^.*timeout=3600.*\n.*idempotent=True.*$")
 
     def test_missing_variable_fails_at_first_use(self) -> None:
@@ -41,7 +41,7 @@ class SettingsTest(ServerTestCase):
             with mock.patch.dict(os.environ):
                 del os.environ[variable]
                 pawl = Pawl()
-                action = pawl.action(KIND)(lambda call: "ran")
+                action = pawl.action(KIND, outcome=succeeded)(lambda call: "ran")
                 self.assertRaisesRegex(Misconfigured, variable, once, action)
                 self.assertRaisesRegex(Misconfigured, variable, pawl.worker)
                 pawl.close()

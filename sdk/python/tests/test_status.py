@@ -5,7 +5,7 @@ import asyncio
 from pawl_client import Reused
 from pawl_client.testing import TemporaryServer
 
-from .support import RULES, RefundTestCase
+from .support import RULES, RefundTestCase, succeeded
 
 DETAILS = {"order": "17", "lines": [1]}
 OTHERS = [{}, {**DETAILS, "order": "18"}, {**DETAILS, "lines": [True]}, {**DETAILS, "note": None}]
@@ -45,7 +45,7 @@ class StatusTest(RefundTestCase):
 
     def test_unknown_id_and_other_kind_have_no_status(self) -> None:
         with TemporaryServer(self.pawl):
-            self.pawl.action("receipt.send")(lambda call: None).once("other kind", {}, user="alice")
+            self.pawl.action("receipt.send", outcome=succeeded)(lambda call: None).once("other kind", {}, user="alice")
             for id in "unknown", "other kind":
                 self.assertIsNone(self.refund.status(id, details=DETAILS, user="alice"))
         self.assertEqual(self.threads, [])

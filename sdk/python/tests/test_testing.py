@@ -10,7 +10,7 @@ from unittest.mock import patch
 from pawl_client import Call, Invalid, Misconfigured, NotAllowed, Pawl
 from pawl_client.testing import TemporaryServer
 
-from .support import LEAD, RULES, TESTDATA, RefundTestCase
+from .support import LEAD, RULES, TESTDATA, RefundTestCase, succeeded
 
 
 class KitTest(RefundTestCase):
@@ -65,7 +65,7 @@ class KitTest(RefundTestCase):
                 self.assertEqual(await self.pawl.review_async(review.id, **LEAD), review)
                 await server.approve_async("refund-17")
 
-        action = self.pawl.action("loop")(get_loop)
+        action = self.pawl.action("loop", outcome=succeeded)(get_loop)
         asyncio.run(test())
         self.assertEqual(self.threads, [threading.current_thread()])
 
@@ -82,7 +82,9 @@ class KitTest(RefundTestCase):
 
     def test_rules_from_a_file(self) -> None:
         with TemporaryServer(self.pawl, config=TESTDATA / "production.yaml") as server:
-            self.assertRaises(NotAllowed, self.pawl.action("mistyped")(self.perform).once, "1", {"order": "1"})
+            self.assertRaises(
+                NotAllowed, self.pawl.action("mistyped", outcome=succeeded)(self.perform).once, "1", {"order": "1"}
+            )
             self.ask("17", user="bob@example.com")
             self.assertRaises(NotAllowed, server.approve, "refund-17", by="bob", roles=[])  # his own request
             self.assertEqual(server.approve("refund-17").status, "done")
@@ -90,7 +92,7 @@ class KitTest(RefundTestCase):
     def test_client_is_restored(self) -> None:
         url = os.environ.get("PAWL_SERVER", "http://127.0.0.1:1")  # test/sdk checks that it gets no request
         self.pawl = Pawl(url, "token")
-        self.pawl.action("refund.create")(self.perform)
+        self.pawl.action("refund.create", outcome=succeeded)(self.perform)
         with TemporaryServer(self.pawl, RULES):
             self.assertRaisesRegex(Misconfigured, "already", TemporaryServer(self.pawl).__enter__)
             self.pawl.worker()

@@ -3,8 +3,10 @@
 const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
+const { runInNewContext } = require("node:vm");
 const { Invalid, Pawl } = require("pawl-client");
-const { action, alice, useServer } = require("./support.cjs");
+const { agrees } = require("../dist/json.js");
+const { action, alice, declared, useServer } = require("./support.cjs");
 
 useServer();
 
@@ -17,62 +19,47 @@ test("details that would change are refused", async (t) => {
     await assert.rejects(echo.once(randomUUID(), { x }, alice), Invalid);
   }
   for (const x of [2 ** 53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "😀", undefined, JSON.parse('{"__proto__": 1}')]) {
-    assert.deepEqual((await echo.once(randomUUID(), { x }, alice)).value, x);
+    assert.deepEqual((await echo.once(randomUUID(), { x }, alice)).value, x ?? "nothing");
   }
 });
 
-test("details that JSON omits are rejected, or cause one warning", async (t) => {
-  class Money {
-    #cents;
-    constructor(cents) {
-      this.#cents = cents;
-    }
-    format() {
-      return `${this.#cents} cents`;
-    }
-  }
-  class Price extends Money {
-    currency = "USD";
-  }
-  class Total {
-    get cents() {
-      return 4000;
-    }
-  }
+test("only plain data is accepted", async (t) => {
   class Order {
     id = "17";
-    describe() {}
   }
-  const warnings = [];
-  const echo = action(t, (_, { x }) => x, { logger: { warn: (message) => warnings.push(message) } });
-  for (const x of [new Money(4000), [new Money(4000)]]) {
-    await assert.rejects(echo.once(randomUUID(), { x }, alice), { name: "Invalid", message: /^JSON omits the / });
+  const echo = action(t, (_, { x }) => x);
+  await assert.rejects(echo.once(randomUUID(), { x: [new Order()] }, alice), /Invalid.*"x.0".* type Order/);
+  for (const details of [new Order(), { x: Object.create({ cents: 1 }) }, { x: Object.assign([1], { unit: "USD" }) }]) {
+    await assert.rejects(echo.once(randomUUID(), details, alice), Invalid);
   }
-  for (const x of [new Order(), Object.create(null), new Price(1), new Price(2)]) {
+  for (const x of [Object.create(null), runInNewContext("({ id: 17 })")]) {
     assert.deepEqual((await echo.once(randomUUID(), { x }, alice)).value, { ...x });
   }
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0], /the private fields of Price/);
-  for (const x of [new Total(), Object.create({ cents: 4000 }), Object.defineProperty({}, "cents", { value: 4000 })]) {
-    await echo.once(randomUUID(), { x }, alice);
-    assert.match(warnings.pop(), /the field cents/);
-  }
-  await echo.once(randomUUID(), { x: Object.assign([4000], { currency: "USD" }) }, alice);
-  assert.match(warnings.pop(), /the named fields of an array/);
 });
 
 test("the requester learns of an unclear amount", async (t) => {
   const pawl = new Pawl();
   t.after(() => pawl.close());
-  const action = pawl.action("limited", { perform() {} });
+  const action = pawl.action("limited", { ...declared, perform() {} });
   const result = await action.ask(randomUUID(), { amount: 19.99, currency: "USD" }, { user: "alice" });
   assert.match(result.text, /must be a string/);
 });
 
 test("an invalid value is named", async () => {
-  const action = new Pawl().action("test.once", { perform() {} });
+  const action = new Pawl().action("test.once", { ...declared, perform() {} });
   for (const amount of [1n, new Date(), 2 ** 53]) {
     const call = action.once("invalid", { lines: [{}, { amount }] }, { user: "alice" });
     await assert.rejects(call, /the field "lines.1.amount" has/);
+  }
+});
+
+test("only codes ignore case, and only trailing zeros are dropped", () => {
+  for (const [name, approved, reported, want] of [
+    ["currency", "USD", "usd", true],
+    ["cryptocurrency", { address: "1BoatSLRHt" }, { address: "1boatslrht" }, false],
+    ["amount", "250.00", "250.0", true],
+    ["amount", "250.00", "0250.00", false],
+  ]) {
+    assert.equal(agrees({ [name]: approved }, { [name]: reported }, false), want, JSON.stringify(reported));
   }
 });

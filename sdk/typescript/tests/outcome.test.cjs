@@ -5,7 +5,7 @@ const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const first = require("pawl-client");
 const { lookUp } = require("../dist/task.js");
-const { testdata, useServer } = require("./support.cjs");
+const { declared, testdata, useServer } = require("./support.cjs");
 
 useServer();
 
@@ -50,7 +50,7 @@ for (const [name, copy] of Object.entries({ first, second })) {
       const warnings = [];
       const pawl = new first.Pawl({ logger: { warn: (text) => warnings.push(text) } });
       t.after(() => pawl.close());
-      const action = pawl.action("test.once", { perform: () => newRecord(provider, fields), outcome });
+      const action = pawl.action("test.once", { ...declared, perform: () => newRecord(provider, fields), outcome });
       const result = await action.once(randomUUID(), {}, { user: "alice" });
       assert.equal(result.text.includes("pending at the provider") ? "pending" : result.status, want);
       assert.equal(result.value, want === "done" ? "id_1" : undefined);
@@ -84,6 +84,10 @@ test("some lookups bypass outcome, and none proves that nothing was sent", async
   }
 });
 
+test("Found rejects a status in place of its options", () => {
+  assert.throws(() => new first.Found({}, undefined, "refused"), first.Invalid);
+});
+
 test("a returned Refused or Pending is no record", async () => {
   for (const value of [new first.Refused(), new first.Pending("id_1")]) {
     const lookup = await runFind(new first.Found({ amount: 5 }, value), () => new first.Done(1));
@@ -95,6 +99,7 @@ test("the call's signal aborts while outcome reads the response", { timeout: 60_
   const pawl = new first.Pawl({ logger: { warn() {} } });
   t.after(() => pawl.close());
   const action = pawl.action("test.once", {
+    ...declared,
     timeoutMs: 100,
     perform: (call) => call.signal,
     outcome: (signal) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
@@ -108,15 +113,13 @@ test("a promise in Done or Found is awaited", async (t) => {
     [() => Promise.resolve(undefined), "unknown"],
     [() => Promise.reject(new first.Refused("no")), "unknown"],
   ]) {
-    const done = () => new second.Done(newPromise());
-    for (const handler of [{ perform: () => ({}), outcome: done }, { perform: done }]) {
-      const pawl = new first.Pawl({ logger: { warn() {} } });
-      t.after(() => pawl.close());
-      const result = await pawl.action("test.once", handler).once(randomUUID(), {}, { user: "alice" });
-      assert.deepEqual([result.status, result.value], [status, value]);
-    }
+    const handler = { ...declared, perform: () => ({}), outcome: () => new second.Done(newPromise()) };
+    const pawl = new first.Pawl({ logger: { warn() {} } });
+    t.after(() => pawl.close());
+    const result = await pawl.action("test.once", handler).once(randomUUID(), {}, { user: "alice" });
+    assert.deepEqual([result.status, result.value], [status, value]);
   }
-  const lookup = await runFind(new first.Found({ amount: 5 }, Promise.resolve("id_1")));
+  const lookup = await runFind(new first.Found({ amount: 5 }, Promise.resolve("id_1")), declared.outcome);
   assert.deepEqual(lookup.outcome, { status: "succeeded", result: "id_1" });
 });
 

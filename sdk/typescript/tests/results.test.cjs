@@ -10,7 +10,11 @@ useServer();
 
 test("results of common types", async (t) => {
   const results = [{ cents: 2n ** 70n, day: new Date(0) }, "\ud800", () => {}];
-  const recorded = [{ cents: "1180591620717411303424", day: "1970-01-01T00:00:00.000Z" }, "\ud800", undefined];
+  const recorded = [
+    { cents: "1180591620717411303424", day: "1970-01-01T00:00:00.000Z" },
+    "\ud800",
+    "<not recorded: function>",
+  ];
   const pick = action(t, (_, { i }) => results[i], { logger: { warn() {} } });
   for (const [i, value] of recorded.entries()) {
     const result = await pick.once(randomUUID(), { i }, alice);
@@ -18,11 +22,30 @@ test("results of common types", async (t) => {
   }
 });
 
-test("a circular result keeps its ID, but no nested credentials", async (t) => {
-  const response = { id: "re_1", config: { authorization: "secret" } };
-  response.request = { response };
-  const result = await action(t, () => response, { logger: { warn() {} } }).once(randomUUID(), {}, alice);
-  assert.deepEqual(result.value, { id: "re_1", config: null, request: null });
+test("a field that isn't data becomes a marker", async (t) => {
+  const cycle = { authorization: "secret" };
+  cycle.request = { cycle };
+  const fields = { rate: Number.NaN, response: new Response(), client: { key: "secret", send() {} }, cycle };
+  const amount = new (class Decimal {
+    toJSON = () => "2.50";
+  })();
+  const pay = action(t, () => ({ id: "re_1", amount, ...fields }), { logger: { warn() {} } });
+  const { status, value } = await pay.once(randomUUID(), {}, alice);
+  assert.equal(status, "done");
+  assert.deepEqual(value, {
+    id: "re_1",
+    amount: "2.50",
+    rate: "<not recorded: number>",
+    response: "<not recorded: Response>",
+    client: "<not recorded: Object>",
+    cycle: "<not recorded: Object>",
+  });
+});
+
+test("a large Uint8Array becomes a marker", async (t) => {
+  const download = action(t, () => ({ id: "re_1", pdf: new Uint8Array(20 << 20) }), { logger: { warn() {} } });
+  const { status, value } = await download.once(randomUUID(), {}, alice);
+  assert.deepEqual([status, value], ["done", { id: "re_1", pdf: "<not recorded: Uint8Array>" }]);
 });
 
 test("a result is decoded whenever it is JSON", () => {

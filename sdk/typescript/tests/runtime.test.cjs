@@ -7,7 +7,7 @@ const { test } = require("node:test");
 const { Pawl, Refused } = require("pawl-client");
 const { Stopwatch } = require("../dist/clock.js");
 const { waitWithTimeout } = require("../dist/session.js");
-const { action, alice, kind, useServer } = require("./support.cjs");
+const { action, alice, declared, kind, useServer } = require("./support.cjs");
 
 useServer();
 
@@ -16,7 +16,8 @@ test("ESM and CommonJS have the same classes", async () => {
 });
 
 test("a program ends by itself", () => {
-  const program = `new (require("pawl-client").Pawl)().action("${kind}", { perform: () => "ran" })
+  const program = `const { declared } = require(${JSON.stringify(require.resolve("./support.cjs"))});
+    new (require("pawl-client").Pawl)().action("${kind}", { ...declared, perform: () => "ran" })
     .once("${randomUUID()}", {}, ${JSON.stringify(alice)}).then((result) => console.log(result.value))`;
   assert.equal(String(execFileSync(process.execPath, ["-e", program], { timeout: 100_000 })), "ran\n");
 });
@@ -46,6 +47,7 @@ test("only onError gets what was thrown, even if it throws too", async (t) => {
 
 test("the signal aborts after the timeout, and a late success counts", async () => {
   const late = new Pawl().action(kind, {
+    ...declared,
     timeoutMs: 10,
     perform: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve("late"))),
   });
@@ -56,7 +58,7 @@ test("the signal aborts after the timeout, and a late success counts", async () 
 test("a success creates no errors", async (t) => {
   const pawl = new Pawl();
   t.after(() => pawl.close());
-  const echo = pawl.action("test.free", { perform: (_, { x }) => x });
+  const echo = pawl.action("test.free", { ...declared, perform: (_, { x }) => x });
   const parse = t.mock.method(JSON, "parse");
   const abort = t.mock.method(AbortController.prototype, "abort");
   const timeout = t.mock.method(AbortSignal, "timeout");

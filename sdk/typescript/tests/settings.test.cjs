@@ -6,7 +6,7 @@ const { once } = require("node:events");
 const { createServer } = require("node:http");
 const { test } = require("node:test");
 const { Invalid, Misconfigured, Pawl } = require("pawl-client");
-const { action, alice, kind, useServer } = require("./support.cjs");
+const { action, alice, declared, kind, useServer } = require("./support.cjs");
 
 useServer();
 
@@ -18,7 +18,7 @@ test("arguments are checked", async (t) => {
   for (const options of [{ user: "" }, { tenant: "a" }, { ...alice, waitMs: Number.NaN }]) {
     await assert.rejects(nothing.once("a", {}, options), Invalid);
   }
-  for (const handler of [() => {}, { *perform() {} }, { perform() {}, timeoutMs: 0 }]) {
+  for (const handler of [() => {}, { ...declared, *perform() {} }, { ...declared, perform() {}, timeoutMs: 0 }]) {
     assert.throws(() => new Pawl().action(kind, handler), Misconfigured);
   }
   for (const options of [{ server: "" }, { server: "http://a:secret@b" }, { token: "a\nsecret" }]) {
@@ -29,11 +29,26 @@ test("arguments are checked", async (t) => {
   }
 });
 
+test("a missing outcome offers Done(record) only without find", () => {
+  for (const find of [undefined, () => {}]) {
+    const register = () => new Pawl().action(kind, { details: declared.details, perform() {}, find });
+    assert.throws(register, /Misconfigured.*needs outcome.*status === "succeeded" \? new Done\(id\)/);
+    assert.throws(register, (error) => error.message.includes("Done(record)") === !find);
+  }
+});
+
+test("details must be a schema", () => {
+  for (const details of [undefined, { order: "string" }]) {
+    const register = () => new Pawl().action(kind, { ...declared, details, perform() {} });
+    assert.throws(register, /Misconfigured.*needs details, a Standard Schema/);
+  }
+});
+
 test("mismatched settings warn once", async () => {
   const log = [];
   for (const settings of [{ timeoutMs: 3600_000, idempotent: true }, { timeoutMs: 300_000 }]) {
     const pawl = new Pawl({ logger: { warn: (m) => log.push(m) } });
-    const run = pawl.action(kind, { perform: () => "ran", ...settings });
+    const run = pawl.action(kind, { ...declared, perform: () => "ran", ...settings });
     for (const id of [randomUUID(), randomUUID()]) assert.equal((await run.once(id, {}, alice)).value, "ran");
   }
   assert.match(log.join("\n"), /^.*timeoutMs 3600000.*\n.*is idempotent.*$/);
@@ -44,7 +59,7 @@ test("a missing variable fails at the first use", async () => {
     const value = process.env[variable];
     delete process.env[variable];
     const pawl = new Pawl();
-    const run = pawl.action(kind, { perform: () => "ran" });
+    const run = pawl.action(kind, { ...declared, perform: () => "ran" });
     const missing = { name: "Misconfigured", message: new RegExp(variable) };
     await assert.rejects(run.once("a", {}, alice), missing);
     assert.throws(() => pawl.worker(), missing);

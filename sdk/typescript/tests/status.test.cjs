@@ -3,7 +3,7 @@
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
 const { Reused } = require("pawl-client");
-const { setUp } = require("./support.cjs");
+const { declared, setUp } = require("./support.cjs");
 
 const user = "alice";
 const details = { order: "17", lines: [1] };
@@ -45,7 +45,7 @@ test("a key's details are compared in each state", async (t) => {
 
 test("an unknown ID and another kind have no status", async (t) => {
   const { pawl, refund, transactions } = await setUp(t, {});
-  await pawl.action("receipt.send", { perform() {} }).once("other kind", {}, { user });
+  await pawl.action("receipt.send", { ...declared, perform() {} }).once("other kind", {}, { user });
   for (const id of ["unknown", "other kind"]) assert.equal(await refund.status(id, { details, user }), undefined);
   assert.deepEqual(transactions, []);
 });

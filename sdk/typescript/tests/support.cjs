@@ -6,7 +6,7 @@ const { createServer } = require("node:http");
 const { join } = require("node:path");
 const { text } = require("node:stream/consumers");
 const { after, before } = require("node:test");
-const { Pawl } = require("pawl-client");
+const { Done, Pawl } = require("pawl-client");
 const { TemporaryServer } = require("pawl-client/testing");
 const { startServer } = require("../dist/temporary.js");
 
@@ -15,6 +15,12 @@ const alice = { user: "alice", waitMs: 100_000 };
 const approvals = [{ kind: "refund.create", role: "lead" }];
 const lead = { user: "bob", roles: ["lead"] };
 const transaction = new AsyncLocalStorage();
+
+/** The schema and the outcome of an action that accepts any details, and throws unless it has succeeded. */
+const declared = {
+  details: { "~standard": { version: 1, validate: (value) => ({ value }) } },
+  outcome: (record) => new Done(record ?? "nothing"),
+};
 
 /** Returns the path of a file that the Python package's tests use too. */
 function testdata(name) {
@@ -38,7 +44,7 @@ function useServer() {
 function action(t, perform, options = {}) {
   const pawl = new Pawl(options);
   t.after(() => pawl.close());
-  return pawl.action(kind, { perform });
+  return pawl.action(kind, { ...declared, perform });
 }
 
 /** Binds a new client with one action to its own TemporaryServer. */
@@ -49,7 +55,7 @@ async function setUp(t, options = { approvals }, clientOptions = {}) {
     transactions.push(transaction.getStore());
     return `re_${order}`;
   };
-  const refund = pawl.action("refund.create", { perform });
+  const refund = pawl.action("refund.create", { ...declared, perform });
   const server = await TemporaryServer.start(pawl, options);
   t.after(() => server.close());
   const ask = (order, more) => refund.ask(`refund-${order}`, { order }, { user: "alice", ...more });
@@ -65,4 +71,4 @@ async function listen(t, respond) {
   return { url: `http://127.0.0.1:${server.address().port}`, bodies };
 }
 
-module.exports = { action, alice, approvals, kind, lead, listen, setUp, testdata, transaction, useServer };
+module.exports = { action, alice, approvals, declared, kind, lead, listen, setUp, testdata, transaction, useServer };

@@ -5,7 +5,7 @@ const { execFileSync } = require("node:child_process");
 const { test } = require("node:test");
 const { Invalid, NotAllowed, Pawl } = require("pawl-client");
 const { TemporaryServer } = require("pawl-client/testing");
-const { approvals, lead, listen, setUp, testdata, transaction } = require("./support.cjs");
+const { approvals, declared, lead, listen, setUp, testdata, transaction } = require("./support.cjs");
 
 test("the last approval runs the action here", async (t) => {
   const rules = [{ ...approvals[0], people: 3, start_at_once: true }];
@@ -65,7 +65,7 @@ test("resolutions", async (t) => {
 
 test("rules from a file", async (t) => {
   const { pawl, server, ask } = await setUp(t, { config: testdata("production.yaml") });
-  await assert.rejects(pawl.action("mistyped", { perform: () => 1 }).once("1", {}), NotAllowed);
+  await assert.rejects(pawl.action("mistyped", { ...declared, perform: () => 1 }).once("1", {}), NotAllowed);
   await ask("17", { user: "bob@example.com" });
   await assert.rejects(server.approve("refund-17", { by: "bob", roles: [] }), NotAllowed); // his own request
   assert.equal((await server.approve("refund-17")).status, "done");

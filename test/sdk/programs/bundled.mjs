@@ -1,6 +1,7 @@
 // languages_test.go bundles this program with esbuild.
 
 import { Pawl } from "pawl-client";
+import { declared } from "./declared.cjs";
 
-const action = new Pawl().action("node.once", { perform: () => "ran" });
+const action = new Pawl().action("node.once", { ...declared, perform: () => "ran" });
 console.log((await action.once("bundled", {}, { user: "alice", waitMs: 100_000 })).value);

@@ -1,6 +1,7 @@
 // Runs one refund at the provider in its argument, and then recovers it. causes_test.go runs it.
 
 import { NotSent, Pawl } from "pawl-client";
+import { declared } from "./declared.cjs";
 
 class HTTPError extends Error {}
 
@@ -9,6 +10,7 @@ const [provider, timeout, fault] = process.argv.slice(2);
 const hang = () => new Promise((resolve) => setTimeout(resolve, 3_600_000));
 const hangOnce = ({ attempt }, details) => (attempt === 2 ? hang() : details);
 const refund = pawl.action("refund.create", {
+  ...declared,
   timeoutMs: timeout * 1000,
   find: fault === "a hung lookup" ? hangOnce : undefined,
   async perform({ signal }, { order }) {

@@ -6,7 +6,7 @@ import threading
 from urllib.error import URLError
 from urllib.request import urlopen
 
-from pawl_client import Call, NotSent, Pawl
+from pawl_client import Call, Done, NotSent, Pawl
 
 pawl = Pawl()
 provider, timeout, fault = sys.argv[1], float(sys.argv[2]), sys.argv[3]
@@ -18,7 +18,7 @@ def hang_once(call: Call, order: str) -> object:
     return {"order": order}
 
 
-@pawl.action("refund.create", timeout=timeout, find=hang_once if fault == "a hung lookup" else None)
+@pawl.action("refund.create", timeout=timeout, find=hang_once if fault == "a hung lookup" else None, outcome=Done)
 def refund(call: Call, order: str) -> object:
     if fault == "a hung action":
         threading.Event().wait()

@@ -1,12 +1,12 @@
 // Runs an example's action for TestADayOfStripeRefunds. Each line of input is a command, which gets one line back.
 
 import { createInterface } from "node:readline";
-import { createRefund, findRefund, refundOutcome } from "example";
+import { createRefund, Details, findRefund, refundOutcome } from "example";
 import { Pawl } from "pawl-client";
 
 const pawl = new Pawl();
 const handler = { perform: createRefund, find: findRefund, outcome: refundOutcome, idempotent: true };
-const refund = pawl.action("refund.create", handler);
+const refund = pawl.action("refund.create", { details: Details, ...handler });
 
 createInterface({ input: process.stdin }).on("line", async (line) => {
   const command = JSON.parse(line);

@@ -14,7 +14,7 @@ import vcr
 from django import conf
 from django.db import connection
 
-from pawl_client import Call, Pawl
+from pawl_client import Call, Done, Pawl
 from pawl_client._connection import Connection
 
 
@@ -34,12 +34,13 @@ class Tests(unittest.TestCase):
         self.addCleanup(pawl.close)
         queried = []
 
-        @pawl.action("python.once")
-        def action(call: Call, fails: bool) -> None:
+        @pawl.action("python.once", outcome=Done)
+        def action(call: Call, fails: bool) -> str:
             query_and_drop()
             queried.append(call.key)
             if fails:
                 raise RuntimeError
+            return call.key
 
         # Like a worker, an async caller runs the function in the client's threads, which are reused.
         for i in range(8):
@@ -61,7 +62,9 @@ class Tests(unittest.TestCase):
     def test_vcrpy_records_replays_and_passes_through(self) -> None:
         def once(id: str) -> object:
             with closing(Pawl()) as pawl:
-                return pawl.action("python.once")(lambda call: id).once(id, {}, user="alice", wait=100).value
+                return (
+                    pawl.action("python.once", outcome=Done)(lambda call: id).once(id, {}, user="alice", wait=100).value
+                )
 
         with tempfile.TemporaryDirectory() as directory:
             path = directory + "/cassette.yaml"

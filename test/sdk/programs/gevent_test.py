@@ -14,7 +14,7 @@ from concurrent import futures  # noqa: E402
 
 import gevent  # noqa: E402
 
-from pawl_client import Call, NotSent, Pawl, _fork  # noqa: E402
+from pawl_client import Call, Done, NotSent, Pawl, _fork  # noqa: E402
 
 
 class Tests(unittest.TestCase):
@@ -26,7 +26,7 @@ class Tests(unittest.TestCase):
         self.step: Callable[[], object] = lambda: None
         self.running = self.go = False
 
-        @self.pawl.action("python.gevent")
+        @self.pawl.action("python.gevent", outcome=Done)
         def action(call: Call, by_worker: bool) -> int:
             if by_worker and call.attempt == 1:
                 raise NotSent("leave it to the worker")

@@ -8,7 +8,7 @@ from django.conf import settings
 from django.db import connection
 from django.test import TestCase
 
-from pawl_client import Call, Pawl
+from pawl_client import Call, Done, Pawl
 from pawl_client.testing import TemporaryServer
 
 directory = tempfile.TemporaryDirectory()
@@ -19,7 +19,7 @@ connection.cursor().execute("CREATE TABLE orders (id TEXT PRIMARY KEY)")
 pawl = Pawl()
 
 
-@pawl.action("refund.create")
+@pawl.action("refund.create", outcome=Done)
 def refund(call: Call) -> list[str]:
     return [id for (id,) in connection.cursor().execute("SELECT id FROM orders")]
 

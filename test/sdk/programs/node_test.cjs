@@ -4,6 +4,7 @@ const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { Pawl, Unavailable } = require("pawl-client");
+const { declared } = require("./declared.cjs");
 const { agrees } = require("./node_modules/pawl-client/dist/json.js");
 
 const kind = "node.once";
@@ -12,7 +13,7 @@ const alice = { user: "alice", waitMs: 100_000 };
 function action(t, perform, options = {}) {
   const pawl = new Pawl(options);
   t.after(() => pawl.close());
-  return pawl.action(kind, { perform });
+  return pawl.action(kind, { ...declared, perform });
 }
 
 test("the server names the TypeScript option", async (t) => {
@@ -25,9 +26,12 @@ test("TLS needs a trusted certificate", async (t) => {
   const trusting = action(t, () => "ran", { server, tls: { ca: process.env.TLS_CERTIFICATE } });
   for (const id of [randomUUID(), randomUUID()]) assert.equal((await trusting.once(id, {}, alice)).value, "ran");
   const pawl = new Pawl({ server });
-  const refusal = assert.rejects(pawl.action(kind, { perform() {} }).once(randomUUID(), {}, alice), (error) => {
-    return error instanceof Unavailable && /CERT/.test(error.message);
-  });
+  const refusal = assert.rejects(
+    pawl.action(kind, { ...declared, perform() {} }).once(randomUUID(), {}, alice),
+    (error) => {
+      return error instanceof Unavailable && /CERT/.test(error.message);
+    },
+  );
   await pawl.close(); // it ends the repetitions
   await refusal;
 });

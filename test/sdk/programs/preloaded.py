@@ -5,10 +5,10 @@ import sys
 import threading
 from typing import Any
 
-from pawl_client import Pawl
+from pawl_client import Done, Pawl
 
 pawl = Pawl()
-action = pawl.action("python.worker")(lambda call: call.request_id)
+action = pawl.action("python.worker", outcome=Done)(lambda call: call.request_id)
 late_imports: list[str] = []
 
 

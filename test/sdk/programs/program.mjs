@@ -2,6 +2,7 @@
 
 import { createInterface } from "node:readline";
 import { Found, NotSent, Pawl, Pending, Refused } from "pawl-client";
+import { declared } from "./declared.cjs";
 
 const replies = new Map();
 const running = new Map();
@@ -56,7 +57,8 @@ async function open({ client, server, token, kinds, fields, find, idempotent }) 
   const actions = {};
   for (const kind of kinds) {
     actions[kind] = pawl.action(kind, {
-      details: schema,
+      ...declared,
+      details: schema ?? declared.details,
       perform: (call, details) => askProvider(kind, "perform", call, read(details)),
       find: find ? (call, details) => askProvider(kind, "find", call, read(details)) : undefined,
       idempotent,

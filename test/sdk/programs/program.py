@@ -13,7 +13,7 @@ from inspect import Parameter, Signature
 from typing import Any
 
 import pawl_client
-from pawl_client import Action, Call, Found, NotSent, Pawl, Refused
+from pawl_client import Action, Call, Done, Found, NotSent, Pawl, Refused
 
 Message = dict[str, Any]
 
@@ -87,7 +87,7 @@ def begin(command: Message) -> Any:
         pawl = clients[name] = Pawl(command["server"], command["token"])
         for kind in command["kinds"]:
             find = function(kind, "find", command.get("fields")) if command["find"] else None
-            register = pawl.action(kind, find=find, idempotent=command["idempotent"])
+            register = pawl.action(kind, find=find, idempotent=command["idempotent"], outcome=Done)
             actions[name, kind] = register(function(kind, "perform", command.get("fields")))
         return None
     if do == "worker":

@@ -12,7 +12,7 @@ from unittest import mock
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 
-from pawl_client import Action, Call, Invalid, Pawl, Result, Unavailable
+from pawl_client import Action, Call, Done, Invalid, Pawl, Result, Unavailable
 from pawl_client._json import agrees
 
 KIND = "python.once"
@@ -33,7 +33,7 @@ class Tests(unittest.TestCase):
         self.addCleanup(self.pawl.close)
 
     def action(self, function: Any) -> Action:
-        return self.pawl.action(KIND)(function)
+        return self.pawl.action(KIND, outcome=Done)(function)
 
     def test_async_function_uses_django_from_an_ordinary_view(self) -> None:
         @self.action
@@ -53,10 +53,10 @@ class Tests(unittest.TestCase):
     def test_tls_needs_a_trusted_certificate(self) -> None:
         url = os.environ["TLS_SERVER"]
         trusting = Pawl(url, tls=ssl.create_default_context(cadata=os.environ["TLS_CERTIFICATE"]))
-        action = trusting.action(KIND)(lambda call: "ran")
+        action = trusting.action(KIND, outcome=Done)(lambda call: "ran")
         self.assertEqual([once(action).value, once(action).value], ["ran", "ran"])
         with mock.patch("pawl_client._http.RETRY_TIMEOUT", 0), self.assertRaisesRegex(Unavailable, "certificate"):
-            once(Pawl(url).action(KIND)(lambda call: "ran"))
+            once(Pawl(url).action(KIND, outcome=Done)(lambda call: "ran"))
 
     def test_comparison_is_the_servers(self) -> None:
         table = json.loads(os.environ["COMPARISONS"])

@@ -4,6 +4,7 @@ const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { Invalid, Pawl, Reused, Unavailable } = require("pawl-client");
+const { declared } = require("./declared.cjs");
 
 const alice = { user: "alice", waitMs: 100_000 };
 const secret = "4111-1111";
@@ -12,7 +13,7 @@ function deploy(t, details, options = {}) {
   const pawl = new Pawl(options);
   t.after(() => pawl.close());
   const calls = [];
-  const action = pawl.action("node.once", { details, perform: (_, received) => calls.push(received) });
+  const action = pawl.action("node.once", { ...declared, details, perform: (_, received) => calls.push(received) });
   return { action, calls };
 }
 

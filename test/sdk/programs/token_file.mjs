@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { Misconfigured, NotAllowed, Pawl } from "pawl-client";
+import { declared } from "./declared.cjs";
 
-const register = (pawl) => pawl.action("node.job", { perform: () => console.log("performed") });
+const register = (pawl) => pawl.action("node.job", { ...declared, perform: () => console.log("performed") });
 
 async function work() {
   const pawl = new Pawl();

@@ -7,13 +7,14 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from pawl_client import Action, Call, Misconfigured, NotAllowed, Pawl
+from pawl_client import Action, Call, Done, Misconfigured, NotAllowed, Pawl
 
 
 def register(pawl: Pawl) -> Action[Any, Any]:
-    @pawl.action("python.job")
-    def job(call: Call) -> None:
+    @pawl.action("python.job", outcome=Done)
+    def job(call: Call) -> str:
         print("performed", flush=True)
+        return call.key
 
     return job
 

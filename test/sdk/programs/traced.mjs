@@ -21,10 +21,11 @@ if (order === "after") {
   require("node:https");
 }
 
+const { declared } = require("./declared.cjs");
 const { PAWL_SERVER, TLS_SERVER, TLS_CERTIFICATE } = process.env;
 for (const options of [{ server: PAWL_SERVER }, { server: TLS_SERVER, tls: { ca: TLS_CERTIFICATE } }]) {
   const pawl = new Pawl(options);
-  const action = pawl.action("node.once", { perform: () => "ran" });
+  const action = pawl.action("node.once", { ...declared, perform: () => "ran" });
   assert.equal((await action.once(randomUUID(), {}, { user: "alice", waitMs: 100_000 })).value, "ran");
   await pawl.close();
   const urls = exporter.getFinishedSpans().map((span) => span.attributes["url.full"]);

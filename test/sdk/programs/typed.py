@@ -15,7 +15,7 @@ class Refund(TypedDict):
     id: str
 
 
-@pawl.action("a", details=Details, result=Refund)
+@pawl.action("a", details=Details, result=Refund, outcome=lambda record: Done(record))
 async def refund(call: Call, order: str) -> Refund:
     return {"id": order}
 
@@ -33,7 +33,7 @@ annotated: Action[Details, Refund | None] = refund
 general: Result[Refund | None] = checked
 
 # The type parameters are optional.
-untyped = pawl.action("b")(lambda call, order: order)
+untyped = pawl.action("b", outcome=Done)(lambda call, order: order)
 registry: list[Action] = [untyped]
 result: Result = untyped.once("a", {"order": "17"})
 print(result.value["id"], Result("waiting", "text"), Call("key", 1, "alice", None, 1))

@@ -6,7 +6,9 @@ import type * as released from "./released/index.js";
 type Assignable<From extends To, To> = [From, To];
 
 type Details = { order: string };
-type Handlers = [released.Handler<Details, number>, current.Handler<Details, number>];
+// A handler must have an outcome function and a schema.
+type Upgraded = released.RecordHandler<Details, string, number> & { details: released.Schema<Details> };
+type Handlers = [Upgraded, current.Handler<Details, string, number>];
 type Actions = [released.Action<Details, number>, current.Action<Details, number>];
 type FoundOptions = [
   NonNullable<ConstructorParameters<typeof released.Found>[2]>,
@@ -27,13 +29,13 @@ export type Inputs = [
 
 // The type of action is compared only for a result that JSON preserves.
 declare const currentPawl: current.Pawl;
-declare const releasedPawl: released.Pawl;
+declare const handler: Upgraded;
+export const action: Actions[0] = currentPawl.action("refund.create", handler);
 
 export type Outputs = [
   Assignable<Omit<typeof current, "Pawl">, Omit<typeof released, "Pawl">>,
   Assignable<typeof current.Pawl, new (...args: ConstructorParameters<typeof released.Pawl>) => unknown>,
   Assignable<Omit<current.Pawl, "action">, Omit<released.Pawl, "action">>,
-  Assignable<typeof currentPawl.action<Details, Details>, typeof releasedPawl.action<Details, Details>>,
   Assignable<Actions[1], Actions[0]>,
   Assignable<current.Call, released.Call>,
   Assignable<current.Result<number>, released.Result<number>>,

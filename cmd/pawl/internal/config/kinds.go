@@ -18,10 +18,10 @@ func (c Config) validateKinds(check checker) {
 	check(!startsActions || c.Kinds != nil || c.StrictKinds != nil,
 		"kinds is missing; list every kind that your applications use, with or without a rule, as in kinds: {%s: {}}; "+
 			"or set strict_kinds: false, which lets a mistyped kind skip its approval rule", c.Approvals[0].Kind)
-	for _, r := range c.Approvals {
-		check(hasKey(c.Kinds, r.Kind) || !c.allowsKindWithoutRule(Limits{}),
+	for _, kind := range c.NamedKinds() {
+		check(!c.hasRuleFor(kind) || hasKey(c.Kinds, kind) || !c.allowsKindWithoutRule(Limits{}),
 			"the rule for %s has no entry in kinds, which has kinds without a rule; "+
-				"correct the name, or add %[1]s: {} to kinds", r.Kind)
+				"correct the name, or add %[1]s: {} to kinds", kind)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(c.Notify.Channels)) {
 		check(slices.Contains(c.NamedKinds(), kind),
