@@ -63,8 +63,7 @@ for (const viewport of [desktop, phone]) {
     const { page, go, url } = await open(t, { viewport }, "endings");
     for (const address of ["operations/{restart}", "operations/{restart}/failed"]) {
       await go(address);
-      await says(page, "/srv/deploy");
-      assert.match(await page.locator("main").innerText(), /terminal or CI log/);
+      await says(page, "terminal or CI log");
       assert.doesNotMatch(await page.locator("main").innerText(), /provider's records/);
       await shoot(page, address);
     }

@@ -187,7 +187,7 @@ test("groups that only userinfo has", async t => {
 
 for (const javaScriptEnabled of [true, false]) {
   test(`a form outlasts its sign-in, JavaScript ${javaScriptEnabled}`, async t => {
-    const rule = "approvals: [{kind: credit.create, role: lead}]\npeople: {bob: {roles: [lead]}}\n";
+    const rule = "kinds: {credit.create: {}}\napprovals: [{kind: credit.create, role: lead}]\npeople: {bob: {roles: [lead]}}\n";
     const p = await withProvider(t, { change: yaml => yaml + rule });
     const page = await newPage(t, { javaScriptEnabled });
     const asked = await fetch(new URL("/v1/approvals", p.url), {
