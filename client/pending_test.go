@@ -155,3 +155,47 @@ func TestProviderIDOverHTTP(t *testing.T) { // [G7]
 		}
 	}
 }
+
+// failedRecordFinder has accepted the record re_1, and finds a failed record.
+type failedRecordFinder struct{ foundID string }
+
+func (failedRecordFinder) Perform(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+	return pawl.Pending("re_1"), nil
+}
+
+func (f failedRecordFinder) Find(_ context.Context, call pawl.Call[credit]) (credit, pawl.Outcome, error) {
+	return call.Intent, pawl.FailedRecord(f.foundID, "declined"), nil
+}
+
+func TestLookupSettlesOnlyWithThePendingRecordsFailure(t *testing.T) { // [M3]
+	for _, via := range []string{"gate", "client"} {
+		for foundID, want := range map[string]pawl.Status{
+			"re_1": pawl.StatusFailed,
+			"re_0": pawl.StatusNeedsReconciliation,
+		} {
+			t.Run(via+"/"+foundID, func(t *testing.T) {
+				w, handler := newFixture(t), pawl.Handle(failedRecordFinder{foundID: foundID})
+				var g gate
+				g, err := pawl.New(t.Context(), w.store, &pawl.Config{Passive: true, Logger: nopLogger()}, handler)
+				noError(t, err)
+				if via == "client" {
+					g = open(t, w.serve(t, nil), token, &client.Options{Passive: true}, handler)
+				}
+				op, err := g.Execute(t.Context(),
+					pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}})
+				if !errors.Is(err, pawl.ErrPending) {
+					t.Fatalf("got %v, want ErrPending", err)
+				}
+				for range 4 {
+					w.advance(time.Minute)
+					noError(t, g.Recover(t.Context()))
+				}
+				op, err = g.Get(t.Context(), op.ID, alice)
+				noError(t, err)
+				if op.Status != want || op.NewIDSafe != (want == pawl.StatusFailed) {
+					t.Errorf("got %+v, want the status %s", op, want)
+				}
+			})
+		}
+	}
+}

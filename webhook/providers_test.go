@@ -78,6 +78,37 @@ func TestNestedAndOptionalDetails(t *testing.T) {
 	}
 }
 
+func TestOptionalDetailIsComparedOnlyIfApproved(t *testing.T) {
+	f := fields()
+	f.Details["speed"] = "data.speed"
+	f.Optional = []string{"order", "speed"}
+	for replacement, want := range map[string]pawl.Status{
+		`"order": "1187", "speed": "standard"`: pawl.StatusSucceeded,
+		`"order": "1188", "speed": "standard"`: pawl.StatusConflict,
+		`"speed": "standard"`:                  pawl.StatusConflict,
+	} {
+		w := newFixture(t)
+		w.post(f.Read, strings.Replace(w.event("refund.succeeded", "250.00"), `"order": "1187"`, replacement, 1), true)
+		w.want(want, want == pawl.StatusConflict)
+	}
+}
+
+func TestFailureKeepsItsCode_ButNoFreeText(t *testing.T) { // [S2]
+	f := fields()
+	f.Code = "data.code"
+	for code, want := range map[string]string{
+		"account_closed":        "refund.declined (code account_closed)",
+		"the account is closed": "refund.declined",
+	} {
+		w := newFixture(t)
+		w.post(f.Read, strings.Replace(w.event("refund.declined", "250.00"), `"id"`, `"code": "`+code+`", "id"`, 1), true)
+		op, _ := w.gate.Status(t.Context(), w.request)
+		if reason, _, _ := strings.Cut(op.Reason, ";"); op.Status != pawl.StatusFailed || reason != want {
+			t.Errorf("got the status %s and the reason %q, want the reason %q", op.Status, op.Reason, want)
+		}
+	}
+}
+
 // These webhooks don't contradict the approval. A later one with a different amount flags a suspected duplicate.
 func TestEquivalentDetailsDoNotConflict(t *testing.T) {
 	for approved, reported := range map[string]string{`"1187"`: `1187`, `"250.00"`: `null`} {

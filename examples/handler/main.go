@@ -63,7 +63,7 @@ func outcomeOf(r payments.Refund) pawl.Outcome {
 	case "succeeded":
 		return pawl.Succeeded(r.ID)
 	case "failed", "canceled":
-		return pawl.Failed(r.Status)
+		return pawl.FailedRecord(r.ID, r.Status)
 	case "pending", "requires_action":
 		return pawl.Pending(r.ID)
 	}

@@ -268,7 +268,10 @@ type goFinder struct{ goHandler }
 func (h goFinder) Find(_ context.Context, call pawl.Call[pawl.Intent]) (pawl.Intent, pawl.Outcome, error) {
 	reply := h.askProvider("find", call)
 	record, _ := reply.Value.(details)
+	failedID, _ := record["failed_id"].(string)
 	switch {
+	case failedID != "":
+		return intentOf(h.kind, reply.Details), pawl.FailedRecord(failedID, "declined"), nil
 	case reply.Do == "fail" || reply.Do == "refuse":
 		return nil, pawl.Outcome{}, errors.New(reply.Reason)
 	case reply.Status == "unknown":

@@ -359,7 +359,26 @@ func lookups() []scenario {
 			}
 		}}
 	}
+	failedRecord := func(id string) script {
+		d := details{"order": "17", "amount": amount}
+		return fixedReply(command{Do: "find", Status: "done", Details: d, Value: details{"failed_id": id}})
+	}
+	pending := fixedReply(command{Do: "pend", Reason: refundID})
 	return []scenario{
+		{name: "another record's failure leaves a pending action open", play: func(w *fixture) { // [M3]
+			w.provider.stubCalls("find", slices.Repeat([]script{failedRecord("re_older")}, 100)...)
+			w.startWithUnknownOutcome(setup{hasLookup: true}, pending)
+			w.wantOutcome("needs_reconciliation", 0)
+		}},
+		{
+			name: "the pending record's failure counts after a retry", kind: kindConfig{idempotent: true},
+			play: func(w *fixture) {
+				w.provider.stubCalls("find", fixedReply(command{Do: "return"}), failedRecord(refundID))
+				idempotent := setup{hasLookup: true, providerDeduplicates: true}
+				w.startWithUnknownOutcome(idempotent, fixedReply(timeout()), pending)
+				w.wantOutcome("failed", 0)
+			},
+		},
 		row("find has the record", "succeeded", 1),
 		row("find has the amount as a number", "succeeded", 1, found("done", 731.25)),
 		row("find doesn't know the amount", "succeeded", 1, found("done", nil)),

@@ -14,7 +14,7 @@ def credit_outcome(record: dict[str, str]) -> Done[str] | Refused | Pending | No
     if record["status"] == "succeeded":
         return Done(record["id"])
     if record["status"] == "failed":
-        return Refused("the credit failed")
+        return Refused("the credit failed", provider_id=record["id"])
     if record["status"] == "pending":
         return Pending(record["id"])
     return None  # an unexpected status leaves the outcome unknown

@@ -18,7 +18,7 @@ const credit = pawl.action("credit.create", {
   perform: (call, { account, amount }) => billing.createCredit(call.key, account, amount),
   outcome({ id, status }) {
     if (status === "succeeded") return new Done(id);
-    if (status === "failed") return new Refused("the credit failed");
+    if (status === "failed") return new Refused("the credit failed", { providerId: id });
     if (status === "pending") return new Pending(id);
     return undefined; // an unexpected status leaves the outcome unknown
   },

@@ -59,6 +59,8 @@ async function open({ client, server, token, kinds, fields, find, idempotent }) 
     actions[kind] = pawl.action(kind, {
       ...declared,
       details: schema ?? declared.details,
+      outcome: (record) =>
+        record?.failed_id ? new Refused("declined", { providerId: record.failed_id }) : declared.outcome(record),
       perform: (call, details) => askProvider(kind, "perform", call, read(details)),
       find: find ? (call, details) => askProvider(kind, "find", call, read(details)) : undefined,
       idempotent,

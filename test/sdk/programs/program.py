@@ -63,6 +63,12 @@ def follow(reply: Message) -> Any:
     return reply.get("value")
 
 
+def interpret(record: Any) -> Done | Refused:
+    if isinstance(record, dict) and "failed_id" in record:
+        return Refused("declined", provider_id=record["failed_id"])
+    return Done(record)
+
+
 def function(kind: str, name: str, fields: list[str] | None) -> Any:
     def ordinary(call: Call, **details: Any) -> Any:
         return follow(ask_provider(kind, name, call, details).result())
@@ -87,7 +93,7 @@ def begin(command: Message) -> Any:
         pawl = clients[name] = Pawl(command["server"], command["token"])
         for kind in command["kinds"]:
             find = function(kind, "find", command.get("fields")) if command["find"] else None
-            register = pawl.action(kind, find=find, idempotent=command["idempotent"], outcome=Done)
+            register = pawl.action(kind, find=find, idempotent=command["idempotent"], outcome=interpret)
             actions[name, kind] = register(function(kind, "perform", command.get("fields")))
         return None
     if do == "worker":
