@@ -40,7 +40,7 @@ func (c *Client) Operations(
 	if f.Statuses != nil && len(f.Statuses) == 0 || f.Kinds != nil && len(f.Kinds) == 0 {
 		return nil, "", nil // an empty list matches nothing, but in a URL query it would match everything
 	}
-	page, err := c.server.Operations(ctx, f)
+	page, err := api.FillOperations(ctx, c.server.Operations, f)
 	for _, op := range page.Operations {
 		operations = append(operations, op.ToPublic())
 	}

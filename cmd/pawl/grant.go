@@ -66,17 +66,30 @@ type grantsCommand struct {
 	listFlags
 }
 
-// Run prints unused grants. It reads pages until it has at least 100 grants or reaches the end.
+// The limits of one pawl grants. The server scans up to 10,000 grants for each page.
+const (
+	wantedGrants  = 100
+	maxGrantPages = 5
+)
+
+// Run prints unused grants. It reads pages until it has wantedGrants, or has read maxGrantPages.
 func (c *grantsCommand) Run(ctx context.Context) error {
 	return c.withBackend(ctx, func(b backend) error {
 		list := api.GrantList{Grants: []api.Grant{}, Next: c.Cursor}
-		for more := true; more; more = list.Next != "" && len(list.Grants) < 100 {
+		for range maxGrantPages {
 			page, err := b.UnusedGrants(ctx,
 				api.GrantFilter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: list.Next})
 			if err != nil {
 				return err
 			}
 			list.Grants, list.Next = append(list.Grants, page.Grants...), page.Next
+			if list.Next == "" || len(list.Grants) >= wantedGrants {
+				break
+			}
+		}
+		if list.Next != "" && len(list.Grants) < wantedGrants {
+			display.Warn("the search stopped before the oldest grants, so there can be more; to continue, add --cursor " +
+				list.Next)
 		}
 		return c.print(list, display.Grants(list))
 	})

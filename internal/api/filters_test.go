@@ -19,7 +19,7 @@ func TestEachFilterChangesAnExportsLogEntry(t *testing.T) { // [L3]
 func checkFiltersAreLogged[Filter any](t *testing.T, describe func(Filter) Export) {
 	samples := []any{"a", []string{"a"}, true, 1, time.Hour, time.Unix(1, 0)}
 	for field := range reflect.TypeFor[Filter]().Fields() {
-		if field.Name == "Limit" || field.Name == "Order" { // these omit no row from an export
+		if slices.Contains([]string{"Limit", "Order", "MaxScanned", "OmitResults"}, field.Name) { // these omit no row
 			continue
 		}
 		i := slices.IndexFunc(samples, func(sample any) bool { return reflect.TypeOf(sample) == field.Type })

@@ -53,3 +53,10 @@ func TestTaskCallsEmitEvents(t *testing.T) {
 	}
 	wantEvents("two late failures", "duplicate credit.create", "report credit.create", "report credit.create")
 }
+
+func TestLogAllocatesNothingIfItsLevelIsOff(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	if n := testing.AllocsPerRun(10, func() { core.Log(t.Context(), log, core.Event{Type: core.EventReport}) }); n > 0 {
+		t.Errorf("an event takes %v allocations", n)
+	}
+}

@@ -2,6 +2,7 @@ package desk
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
@@ -70,5 +71,20 @@ func TestApplicationsAddressDoesNotIdentifyTheUserThatItNames(t *testing.T) { //
 		if err := newPeopleAtDomain().checkKnownApprover(approver, rule{}); (err == nil) != isKnown {
 			t.Errorf("with the token of %s, the error is %v", holder, err)
 		}
+	}
+}
+
+func TestApproversOfATenantExcludeOtherTenants(t *testing.T) {
+	people := must.Value(NewPeople([]ListedUser{
+		{Name: "amy", Tenant: "acme", Roles: []string{"lead"}},
+		{Name: "gil", Tenant: "globex", Roles: []string{"lead"}},
+		{Name: "sue", Tenant: "support", Roles: []string{"lead"}, AnswersFor: []string{"acme"}},
+	}, nil))
+	var names []string
+	for _, user := range people.byRole[tenantRole{tenant: "acme", role: "lead"}] {
+		names = append(names, user.Name)
+	}
+	if !slices.Equal(names, []string{"amy", "sue"}) {
+		t.Errorf("a request of acme reads %v", names)
 	}
 }

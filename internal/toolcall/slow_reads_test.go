@@ -101,3 +101,38 @@ func TestFailureDuringAReadStopsTheQueuedCall(t *testing.T) { // [T5]
 		}
 	})
 }
+
+// resultCounter counts the results that the proxy downloads in lists.
+type resultCounter struct {
+	Backend
+	listed, results atomic.Int64
+}
+
+func (b *resultCounter) Reviews(ctx context.Context, f approvals.Filter, c *api.Caller) (api.ReviewList, error) {
+	page, err := b.Backend.Reviews(ctx, f, c)
+	for _, r := range page.Approvals {
+		if r.Status == "succeeded" {
+			b.listed.Add(1)
+		}
+		if r.Result != "" {
+			b.results.Add(1)
+		}
+	}
+	return page, err
+}
+
+func TestCallDownloadsNoEarlierResults(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		counter := &resultCounter{}
+		w.wrap = func(b Backend) Backend {
+			counter.Backend = b
+			return counter
+		}
+		for n := range 3 {
+			w.approve(w.call("waiting", "write", fmt.Sprintf(`{"n":%d}`, n)).id)
+			w.advanceTime(time.Minute)
+		}
+		w.equal("whether a list had a finished call", counter.listed.Load() > 0, true)
+		w.equal("the results in lists", counter.results.Load(), int64(0))
+	})
+}

@@ -75,6 +75,10 @@ func apiCalls() []string {
 		`bob GET /v1/operations?status=needs_reconciliation`,
 		`bob GET /v1/operations?stalled=1m`,
 		`bob GET /v1/operations?status=failed&since={yesterday}`,
+		`bob GET /v1/operations?status=failed`,
+		`bob GET /v1/operations?kind=other`,
+		`bob GET /v1/operations?tenant=new`,
+		`globex GET /v1/operations`,
 		`globex GET /v1/operations?since={yesterday}`,
 		`bob GET /v1/operations.csv?kind=other&since={yesterday}`,
 		`bob GET /v1/operations/{done_id}/history`,
@@ -85,6 +89,9 @@ func apiCalls() []string {
 		`bob POST /v1/exports {"of": "operations", "rows": 1}`,
 	}
 }
+
+// oldPeriodCall selects a period before the whole history. MongoDB has no index for it.
+const oldPeriodCall = `bob GET /v1/approvals.csv?since=2001-01-01T00:00:00Z&until=2001-02-01T00:00:00Z`
 
 // consolePages have a credential, a method, a path, and what the user enters in the page's form.
 func consolePages() []string {
@@ -229,7 +236,7 @@ func unmeasured() map[string]string {
 	reasons := map[string]string{
 		"serve":   "its routes and jobs are measured",
 		"mcp":     "its startup and its first call are measured as a job",
-		"grants":  "it repeats GET /v1/grants/unused until it has a full page, and no index has the unused grants",
+		"grants":  "it repeats GET /v1/grants/unused a fixed number of times, which takes a longer history",
 		"purge":   "it repeats the purge batch until nothing is overdue",
 		"migrate": "it indexes the whole history",
 

@@ -37,6 +37,8 @@ type database struct {
 	checkpoint   func()                   // if set, runs before each measurement
 	noise        int64                    // how much two runs of one call can differ, in the same unit
 	insertCopies func(copies []rowCopier) // inserts a copy of an action's rows for each rowCopier
+
+	seeksOldPeriods bool // the store has an index for driver.RequestFilter.Resubmitted
 }
 
 func discardLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }

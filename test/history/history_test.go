@@ -41,6 +41,7 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t, open(t), program)
+			w.seeksOldPeriods = name != "MongoDB"
 			w.approveAndRun(originalName)
 			_, err := w.store.Purge(t.Context(), 1) // as a server does each minute; it notes that the request has ended
 			must.Succeed(t, err)
@@ -120,6 +121,9 @@ func (w *fixture) measure() (costs []cost) {
 	for _, call := range apiCalls() {
 		filled := w.expand(call)
 		measure(call, func() { w.send(w.api, filled) })
+	}
+	if w.seeksOldPeriods {
+		measure(oldPeriodCall, func() { w.send(w.api, oldPeriodCall) })
 	}
 	for _, call := range consolePages() {
 		filled := w.withHiddenFields(w.expand(call))

@@ -21,7 +21,7 @@ class DetailsTest(ServerTestCase):
         cycle: list[Any] = []
         cycle.append(cycle)
         wrong = [2**53, -(2**53), 1e22, float("nan"), float("inf"), Decimal(1), {1: 2}, {3}, b"", cycle, "\ud800"]
-        for value in [*wrong, "x" * 20_000, "x" * 300_000]:
+        for value in [*wrong, "x" * 20_000, "x" * 300_000, "x" * 30_000_000]:
             self.assertRaises(Invalid, once, action, x=value)
         for value in (2**53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "9007199254740993", "😀"):
             self.assertEqual(once(action, x=value).value, value)

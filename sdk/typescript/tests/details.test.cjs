@@ -15,7 +15,7 @@ test("details that would change are refused", async (t) => {
   const cycle = [];
   cycle.push(cycle);
   const wrong = [2 ** 53, 1e22, Number.NaN, 1n, new Date(), new Map(), [undefined], () => {}, cycle, "\ud800"];
-  for (const x of [...wrong, "x".repeat(20_000), "x".repeat(300_000)]) {
+  for (const x of [...wrong, "x".repeat(20_000), "x".repeat(300_000), "x".repeat(30_000_000)]) {
     await assert.rejects(echo.once(randomUUID(), { x }, alice), Invalid);
   }
   for (const x of [2 ** 53 - 1, 0.1 + 0.2, 1e-7, 5e-324, "😀", undefined, JSON.parse('{"__proto__": 1}')]) {
