@@ -26,6 +26,9 @@ test("a field that isn't data becomes a marker", async (t) => {
   const cycle = { authorization: "secret" };
   cycle.request = { cycle };
   const fields = { rate: Number.NaN, response: new Response(), client: { key: "secret", send() {} }, cycle };
+  fields.api = new (class Api {
+    key = "secret";
+  })();
   const amount = new (class Decimal {
     toJSON = () => "2.50";
   })();
@@ -39,6 +42,7 @@ test("a field that isn't data becomes a marker", async (t) => {
     response: "<not recorded: Response>",
     client: "<not recorded: Object>",
     cycle: "<not recorded: Object>",
+    api: "<not recorded: Api>",
   });
 });
 
