@@ -8,9 +8,10 @@ import (
 
 // notStarted describes the actions that can still run, but have no operation, so that no list of operations has them.
 type notStarted struct {
-	Waiting  int  // requests
-	Approved bool // whether there can be a grant that is unused and valid, with or without a request
-	Failed   bool // the store didn't respond, so there can be any
+	Waiting   int  // requests
+	Approved  bool // whether there is a grant that is unused and valid, with or without a request
+	Unchecked bool // no such grant was found, but the search didn't reach all that can be valid
+	Failed    bool // the store didn't respond, so there can be any
 }
 
 // NotStarted returns the actions that match the words, kind, and tenant in the URL. It returns no error, because an
@@ -32,8 +33,13 @@ func (v *pageContext) findNotStarted() (notStarted, error) {
 	if err != nil {
 		return notStarted{}, err
 	}
+	since, err := v.session.OldestValidGrant(v.ctx)
+	if err != nil {
+		return notStarted{}, err
+	}
 	grants, err := v.session.Search(v.ctx, access.Query{
 		View:   access.Unused,
+		Since:  since,
 		Text:   v.Value("q"),
 		Kind:   v.Value("kind"),
 		Tenant: v.Value("tenant"),
@@ -42,9 +48,10 @@ func (v *pageContext) findNotStarted() (notStarted, error) {
 		return notStarted{}, err
 	}
 	isValid := func(r access.Row) bool { return r.Grant != nil && r.Grant.ExpiresAt.After(grants.Now) }
-	hasUnread := grants.Next != "" || !grants.TruncatedAt.IsZero()
+	approved := slices.ContainsFunc(slices.Concat(grants.Rows, grants.Exact), isValid)
 	return notStarted{
-		Waiting:  counts.Waiting,
-		Approved: hasUnread || slices.ContainsFunc(slices.Concat(grants.Rows, grants.Exact), isValid),
+		Waiting:   counts.Waiting,
+		Approved:  approved,
+		Unchecked: !approved && (grants.Next != "" || !grants.TruncatedAt.IsZero()),
 	}, nil
 }
