@@ -84,6 +84,7 @@ func TestOptionalDetailIsComparedOnlyIfApproved(t *testing.T) {
 	f.Optional = []string{"order", "speed"}
 	for replacement, want := range map[string]pawl.Status{
 		`"order": "1187", "speed": "standard"`: pawl.StatusSucceeded,
+		`"order": null, "speed": "standard"`:   pawl.StatusSucceeded,
 		`"order": "1188", "speed": "standard"`: pawl.StatusConflict,
 		`"speed": "standard"`:                  pawl.StatusConflict,
 	} {
