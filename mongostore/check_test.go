@@ -16,7 +16,6 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
-	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -100,7 +99,7 @@ func testSettingsMismatch(t *testing.T, uri string) { // [A1, P1]
 		if f, err := s.Check(t.Context()); err != nil || len(f.Warnings) != want {
 			t.Errorf("got the warnings %q and the error %v, want %d", f.Warnings, err, want)
 		}
-		must.Succeed(t, opentest.Close(Create(t.Context(), uri, nil)))
+		must.Succeed(t, Migrate(t.Context(), uri, nil))
 	}
 
 	// With a much shorter leeway, a purge could overtake an admission that is in flight [P5].

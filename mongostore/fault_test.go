@@ -19,6 +19,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
 )
@@ -291,7 +292,7 @@ func testDroppedCollection(t *testing.T, uri string) { // [A1, A2]
 	pinSnapshot(s)
 	for _, injectFault := range []func() error{
 		func() error { return s.db.Collection("pawl").Drop(ctx) },
-		func() error { return Migrate(ctx, uri, &Options{Logger: s.options.Logger}) },
+		func() error { return opentest.Close(Create(ctx, uri, &Options{Logger: s.options.Logger})) },
 	} {
 		must.Succeed(t, injectFault())
 		wantError(t, errorOf(s.Check(ctx)), driver.ErrMisconfigured, "deleted or replaced")

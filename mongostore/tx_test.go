@@ -30,9 +30,10 @@ func admitInTx(ctx context.Context, s *Store, ledger *mongo.Collection, key stri
 // began.
 func testCommitTimeout(t *testing.T, uri string) {
 	var rollbacks atomic.Int64
+	var isOpen atomic.Bool // creating the store commits too, without a deadline
 	monitor := &event.CommandMonitor{
 		Started: func(ctx context.Context, e *event.CommandStartedEvent) {
-			if e.CommandName == "commitTransaction" {
+			if e.CommandName == "commitTransaction" && isOpen.Load() {
 				<-ctx.Done()
 			}
 		},
@@ -43,6 +44,7 @@ func testCommitTimeout(t *testing.T, uri string) {
 		},
 	}
 	s, _ := openFaulty(t, uri, Options{client: options.Client().SetMonitor(monitor)})
+	isOpen.Store(true)
 	must.Succeed(t, s.db.CreateCollection(t.Context(), "ledger"))
 	ledger := s.db.Collection("ledger")
 

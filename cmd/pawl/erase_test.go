@@ -22,7 +22,7 @@ const erasedMarker = "17 Erased Street"
 
 // fillForErasure runs two actions with the marker, and one without it. padding lengthens their details.
 func (d *deployment) fillForErasure(store string, padding int) {
-	d.write("pawl.yaml", fmt.Sprintf("{store: %q, approvals: [{kind: k, free: true}]}", store))
+	d.write("pawl.yaml", fmt.Sprintf("{store: %q, kinds: {k: {}, g: {}}, approvals: [{kind: k, free: true}]}", store))
 	d.run("pawl migrate --create")
 	for i, address := range []string{erasedMarker, erasedMarker, "kept"} {
 		details := fmt.Sprintf(`'{"address": "%s%s"}'`, strings.Repeat("x", padding), address)

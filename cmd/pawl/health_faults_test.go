@@ -64,7 +64,7 @@ func sqliteFaults(t *testing.T) (*monitoredStore, []fault) {
 		bySQL("not its identity",
 			"CREATE TABLE saved AS SELECT * FROM pawl_meta; DELETE FROM pawl_meta",
 			"INSERT INTO pawl_meta SELECT * FROM saved"),
-		rename("doesn't exist", path),
+		rename("has no store", path),
 		rename("files are missing", path+"-shm"),
 	}
 }
@@ -108,7 +108,7 @@ func postgresTableFaults(t *testing.T) (*monitoredStore, []fault) {
 			conn, err := pgx.Connect(ctx, m.url)
 			if err == nil {
 				defer conn.Close(t.Context())
-				_, err = conn.Exec(ctx, "BEGIN; LOCK pawl.notices")
+				_, err = conn.Exec(ctx, "BEGIN; LOCK pawl.requests")
 			}
 			if err != nil {
 				t.Error(err)

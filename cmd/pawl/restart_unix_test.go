@@ -21,6 +21,7 @@ store: %q
 listen: 127.0.0.1:0
 shutdown_delay: 1ms
 credentials: {app: {token_file: app.token, principal: alice, rights: [execute]}}
+kinds: {refund: {}, mcp.tool: {}}
 approvals: [{kind: refund, free: true}, {kind: mcp.tool}]
 `
 

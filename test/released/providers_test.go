@@ -27,8 +27,9 @@ func (v versions) testProviderFiles(t *testing.T) {
 	for _, file := range append(files, filepath.Join("testdata", "provider.yaml")) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
+			text = hostRewriter(t)(text)
 			compare(t, v.released, v.current, func(t *testing.T, binary string) apiSurface {
-				own := hostRewriter(t)(text)
+				own := text
 				if binary == v.current && !strings.Contains(own, "\n  status:") { // the changelog's upgrade step
 					own = strings.Replace(own, "\nrecord:\n", "\nrecord:\n  status: none\n", 1)
 				}
