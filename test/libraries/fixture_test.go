@@ -16,6 +16,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/pgstore"
@@ -59,7 +60,7 @@ func newFixture(t *testing.T, pooled bool, defaults ...string) *fixture {
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	for i := range w.gates {
-		store, err := pgstore.Create(t.Context(), dsn,
+		store, err := opentest.OpenOrCreate(t.Context(), pgstore.Open, pgstore.Create, dsn,
 			&pgstore.Options{Logger: quiet, Timings: timingstest.LongTransactions()})
 		must.Succeed(w, err)
 		t.Cleanup(func() { store.Close() })

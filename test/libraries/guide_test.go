@@ -69,7 +69,6 @@ func TestGuideCodeRuns(t *testing.T) {
 			}
 		})}
 	ctx, dsn, request := t.Context(), w.dsn, keyRequest("ticket-42")
-	must.Succeed(w, must.Value(pgstore.Create(ctx, dsn, nil)).Close())
 
 	store, err := pgstore.Open(ctx, dsn, &pgstore.Options{
 		Tracer: tracer,

@@ -20,6 +20,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -42,7 +43,7 @@ type shop struct {
 
 func (s *shop) openPawl() (err error) {
 	quiet := slog.New(slog.DiscardHandler)
-	s.store, err = sqlitestore.Create(s.Context(), s.path,
+	s.store, err = opentest.OpenOrCreate(s.Context(), sqlitestore.Open, sqlitestore.Create, s.path,
 		&sqlitestore.Options{Logger: quiet, Timings: timingstest.LongTransactions()})
 	if err != nil {
 		return err
