@@ -108,8 +108,10 @@ func postgresTableFaults(t *testing.T) (*monitoredStore, []fault) {
 			conn, err := pgx.Connect(ctx, m.url)
 			if err == nil {
 				defer conn.Close(t.Context())
-				_, err = conn.Exec(ctx, "BEGIN; LOCK pawl.requests")
+				_, err = conn.Exec(ctx, "BEGIN; LOCK pawl.notices")
 			}
+			m.cannotOpen.Store(true) // Open reads a row of that table
+			defer m.cannotOpen.Store(false)
 			if err != nil {
 				t.Error(err)
 			}
