@@ -28,7 +28,8 @@ func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	set := launcher.StartReplicaSet("set", members)
 	uri := "mongodb://" + mongotest.Hosts(set.Members...) + "/bench"
 	db := launcher.Connect(uri + "?w=majority&journal=true&retryWrites=false").Database("bench")
-	store, err := opentest.OpenOrCreate(b.Context(), mongostore.Open, mongostore.Create, uri, &mongostore.Options{Logger: bench.WarningLogger()})
+	store, err := opentest.OpenOrCreate(b.Context(), mongostore.Open, mongostore.Create, uri,
+		&mongostore.Options{Logger: bench.WarningLogger()})
 	g := &group{
 		title:    fmt.Sprint("mongodb ", members),
 		subjects: []*bench.Workload{insertAndUpdate(db.Collection("byhand")), newGate(b, store, err).KeyWorkload()},

@@ -63,7 +63,8 @@ func openSlowMemory() (driver.Store, error) {
 
 func openSQLite(tb testing.TB, limited bool) (driver.Store, error) {
 	path := filepath.Join(diskTempDir(tb), "pawl.db")
-	store, err := opentest.OpenOrCreate(tb.Context(), sqlitestore.Open, sqlitestore.Create, path, &sqlitestore.Options{Logger: nopLogger()})
+	store, err := opentest.OpenOrCreate(tb.Context(), sqlitestore.Open, sqlitestore.Create, path,
+		&sqlitestore.Options{Logger: nopLogger()})
 	if err == nil && limited {
 		contendForWriteLock(tb, path)
 	}
@@ -89,7 +90,8 @@ func openMongoDB(tb testing.TB, limited bool) (driver.Store, error) {
 		address = throttledProxy(tb, "tcp", "127.0.0.1:0", address)
 	}
 	uri := "mongodb://" + address + "/bench?directConnection=true"
-	return opentest.OpenOrCreate(tb.Context(), mongostore.Open, mongostore.Create, uri, &mongostore.Options{Logger: nopLogger()})
+	return opentest.OpenOrCreate(tb.Context(), mongostore.Open, mongostore.Create, uri,
+		&mongostore.Options{Logger: nopLogger()})
 }
 
 // load returns callers on a new store, and a function that closes it.

@@ -41,7 +41,8 @@ func (billing) Perform(context.Context, pawl.Call[bench.Credit]) (pawl.Outcome, 
 type askedKey struct{}
 
 func openStore(tb testing.TB, dsn string) *pgstore.Store {
-	s, err := opentest.OpenOrCreate(tb.Context(), pgstore.Open, pgstore.Create, dsn, &pgstore.Options{Logger: bench.WarningLogger()})
+	s, err := opentest.OpenOrCreate(tb.Context(), pgstore.Open, pgstore.Create, dsn,
+		&pgstore.Options{Logger: bench.WarningLogger()})
 	must.Succeed(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })
 	return s

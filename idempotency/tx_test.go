@@ -36,7 +36,8 @@ type database struct {
 func open(t *testing.T, address string) database {
 	generous := timingstest.Generous(timings.Timings{})
 	if strings.HasSuffix(address, ".db") {
-		store, err := opentest.OpenOrCreate(t.Context(), sqlitestore.Open, sqlitestore.Create, address, &sqlitestore.Options{Timings: generous})
+		store, err := opentest.OpenOrCreate(t.Context(), sqlitestore.Open, sqlitestore.Create, address,
+			&sqlitestore.Options{Timings: generous})
 		must.Succeed(t, err)
 		t.Cleanup(func() { must.Succeed(t, store.Close()) })
 		return database{

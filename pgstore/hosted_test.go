@@ -121,7 +121,8 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 	for _, stray := range " \t\r\n\"'”\u00a0\u200b\ufeff" {
 		form, character := pick("%[1]s%[2]c", "%[2]c%[1]s", "%[2]c%[1]s%[2]c"), fmt.Sprintf("%U", stray)
-		wantError(t, opentest.Close(Create(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)})),
+		wantError(t,
+			opentest.Close(Create(t.Context(), dsn("shop"), &Options{Schema: fmt.Sprintf(form, "pawl", stray)})),
 			driver.ErrMisconfigured, character)
 		// libpq ignores a last space.
 		if err := Migrate(t.Context(), dsn("shop")+"&sslmode=disable"+string(stray), nil); err != nil {
@@ -133,7 +134,8 @@ func TestStrayCharacterInNameCreatesNoSecondStore(t *testing.T) {
 			continue // not every server allows them in the name of a database
 		}
 		rename("shop", saved)
-		wantError(t, opentest.Close(Create(t.Context(), dsn(saved), &Options{Schema: "empty"})), driver.ErrMisconfigured,
+		wantError(t, opentest.Close(Create(t.Context(), dsn(saved), &Options{Schema: "empty"})),
+			driver.ErrMisconfigured,
 			"has no store", character)
 		wantError(t, Migrate(t.Context(), dsn(saved), nil), "")
 		facts, err := Inspect(t.Context(), dsn(saved), nil)

@@ -33,7 +33,8 @@ func TestTimeoutErrorsMentionMissingStandby(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	other := &Options{Schema: "other"}
-	wantError(t, opentest.Close(Create(ctx, r.dsn, other)), driver.ErrUnavailable, "may have created the store", "standby")
+	wantError(t, opentest.Close(Create(ctx, r.dsn, other)), driver.ErrUnavailable, "may have created the store",
+		"standby")
 
 	for _, call := range []func(context.Context) error{
 		func(ctx context.Context) error { _, err := s.Find(ctx, known.ID); return err },

@@ -38,7 +38,8 @@ func TestStoreSuite(t *testing.T) {
 			Durable: true,
 			Open: func(t *testing.T) driver.Store {
 				r := &responseDropper{}
-				s, err := openOrCreate(t.Context(), path, &Options{Timings: tm}, hooks{clock: clock.Now, commit: r.commit})
+				s, err := openOrCreate(t.Context(), path, &Options{Timings: tm},
+					hooks{clock: clock.Now, commit: r.commit})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -215,7 +215,9 @@ func TestAgreedTimings(t *testing.T) {
 // A program that relies on an earlier deletion must not start on a store that keeps its data longer.
 func TestJoinRejectsADifferentRetention(t *testing.T) { // [P7]
 	stored := Timings{RetainOperations: 100 * day}.Filled().Agreed()
-	for requested, isValid := range map[time.Duration]bool{0: true, 100 * day: true, 99 * day: false, 101 * day: false} {
+	for requested, isValid := range map[time.Duration]bool{
+		0: true, 100 * day: true, 99 * day: false, 101 * day: false,
+	} {
 		if _, err := stored.Join(Timings{RetainOperations: requested}); (err == nil) != isValid {
 			t.Errorf("with %v, Join returns the error %v", requested, err)
 		}

@@ -102,7 +102,8 @@ func TestFailureKeepsItsCode_ButNoFreeText(t *testing.T) { // [S2]
 		"the account is closed": "refund.declined",
 	} {
 		w := newFixture(t)
-		w.post(f.Read, strings.Replace(w.event("refund.declined", "250.00"), `"id"`, `"code": "`+code+`", "id"`, 1), true)
+		w.post(f.Read, strings.Replace(w.event("refund.declined", "250.00"), `"id"`, `"code": "`+code+`", "id"`, 1),
+			true)
 		op, _ := w.gate.Status(t.Context(), w.request)
 		if reason, _, _ := strings.Cut(op.Reason, ";"); op.Status != pawl.StatusFailed || reason != want {
 			t.Errorf("got the status %s and the reason %q, want the reason %q", op.Status, op.Reason, want)

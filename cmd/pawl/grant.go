@@ -88,8 +88,8 @@ func (c *grantsCommand) Run(ctx context.Context) error {
 			}
 		}
 		if list.Next != "" && len(list.Grants) < wantedGrants {
-			display.Warn("the search stopped before the oldest grants, so there can be more; to continue, add --cursor " +
-				list.Next)
+			display.Warn("the search stopped before the oldest grants, so there can be more; " +
+				"to continue, add --cursor " + list.Next)
 		}
 		return c.print(list, display.Grants(list))
 	})

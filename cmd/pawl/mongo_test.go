@@ -16,7 +16,8 @@ func TestScripts_MongoDB(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members[0]
 	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
-		"absent", "approvals", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run", "task")
+		"absent", "approvals", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run",
+		"task")
 
 	server.RetryCommand(`{"createUser": "pawl", "pwd": "p@ss/word", "roles": []}`)
 	d := &deployment{T: t, dir: t.TempDir()}

@@ -21,7 +21,8 @@ credentials:
 `)
 	for status, code := range map[string]int{"succeeded": 0, "failed": 10} {
 		script := "echo $PAWL_OPERATION > started; until test -f " + status + "; do sleep 0.05; done; rm started; false"
-		run := command(t, d.dir, "run", "--server", d.url, "--kind", "deploy", "--timeout", "15s", "--details", "{}", "--key", status,
+		run := command(t, d.dir, "run", "--server", d.url, "--kind", "deploy", "--timeout", "15s", "--details", "{}",
+			"--key", status,
 			"--", "sh", "-c", script)
 		run.Dir = d.dir
 		run.Env = append(run.Env, "PAWL_TOKEN="+tokenOf("app"))

@@ -30,7 +30,8 @@ func TestFillOperationsFollowsEmptyPages(t *testing.T) {
 	} {
 		page, err := api.FillOperations(t.Context(), everyThirdPageHasOne, admin.Filter{Limit: c.limit})
 		if err != nil || len(page.Operations) != c.want || page.Next != c.wantNext {
-			t.Errorf("limit %d: got %d operations, the cursor %q, and %v", c.limit, len(page.Operations), page.Next, err)
+			t.Errorf("limit %d: got %d operations, the cursor %q, and %v", c.limit, len(page.Operations), page.Next,
+				err)
 		}
 	}
 }

@@ -58,7 +58,8 @@ type cluster struct {
 func playOnTwoServers(t *testing.T, binary string, l language, start startInstance) {
 	const kind = "credit.create"
 	url := enginetest.Postgres.NewURL(t)
-	must.Succeed(t, opentest.Close(pgstore.Create(t.Context(), url, &pgstore.Options{Realm: realm, Timings: shortBounds()})))
+	must.Succeed(t,
+		opentest.Close(pgstore.Create(t.Context(), url, &pgstore.Options{Realm: realm, Timings: shortBounds()})))
 	first := must.Value(configureServer(binary, t.TempDir(), url,
 		map[string]kindConfig{kind: {shortLease: true, rule: "none"}, "other": {}}))
 	first.createdAt = time.Now()

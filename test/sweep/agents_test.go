@@ -93,7 +93,9 @@ func runHook(r *run) result {
 		const event = `{"session_id": %q, "hook_event_name": %q, "tool_name": "credit", "tool_use_id": %q,
 			"tool_input": %s, "tool_response": "cr_1"}`
 		file := filepath.Join(r.server.root, "examples/agents/python/claude_hook.py")
-		c := r.command(r.server.pythonEnv(), r.server.python(r.t, "langgraph"), file)
+		env := append(r.server.pythonEnv(),
+			"CLAUDE_CODE_MCP_AUTO_BACKGROUND_MS=0", "CLAUDE_CODE_DISABLE_MCP_TASK_BACKGROUND=1")
+		c := r.command(env, r.server.python(r.t, "langgraph"), file)
 		return r.execute(c, fmt.Sprintf(event, r.id, name, use, r.details()))
 	}
 	exit, _, text := hook("PreToolUse")

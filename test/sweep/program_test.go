@@ -56,9 +56,11 @@ func (s *server) node(t *testing.T, file string) []string {
 	agenttest.RequireEnv(t, s.root, "npm") // each flow must skip, not only the one that compiles
 	s.compile.Do(func() {
 		s.project = agenttest.TypeScript(t, s.root, s.dir)
-		text, err := os.ReadFile(filepath.Join(s.root, "test/sdk/programs/program.mjs"))
-		must.Succeed(t, err)
-		must.Succeed(t, os.WriteFile(filepath.Join(s.project, "program.mjs"), text, 0o600))
+		for _, name := range []string{"program.mjs", "declared.cjs"} {
+			text, err := os.ReadFile(filepath.Join(s.root, "test/sdk/programs", name))
+			must.Succeed(t, err)
+			must.Succeed(t, os.WriteFile(filepath.Join(s.project, name), text, 0o600))
+		}
 	})
 	return []string{node, filepath.Join(s.project, file)}
 }

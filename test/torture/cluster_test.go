@@ -121,7 +121,8 @@ func (c *cluster) createProbeGate(storeURL string) {
 		if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte(shown)) {
 			return fmt.Errorf("%v: %s", err, out)
 		}
-		store, err := opentest.OpenOrCreate(c.ctx, pgstore.Open, pgstore.Create, storeURL, &pgstore.Options{Schema: "witness", Logger: discardLogger})
+		store, err := opentest.OpenOrCreate(c.ctx, pgstore.Open, pgstore.Create, storeURL,
+			&pgstore.Options{Schema: "witness", Logger: discardLogger})
 		if err == nil {
 			c.probeGate, err = pawl.New(c.ctx, store, &pawl.Config{Logger: discardLogger})
 		}

@@ -90,7 +90,8 @@ func (m machine) pawl(wantCode int, args ...string) string {
 
 func (m machine) pawlRun(wantCode int, key string, args ...string) string {
 	m.Helper()
-	return m.pawl(wantCode, append([]string{"run", "--details", "{}", "--key", key, "--for", "ci", "--kind", "k"}, args...)...)
+	return m.pawl(wantCode,
+		append([]string{"run", "--details", "{}", "--key", key, "--for", "ci", "--kind", "k"}, args...)...)
 }
 
 // takeProbe returns what probe.exe has received since the last call.
@@ -168,7 +169,8 @@ func checkTimeout(m machine) {
 	m.wantArgs("hang")
 
 	m.write("daemon.cmd", "@start /b probe.exe hang")
-	start := m.command("pawl.exe", "run", "--details", "{}", "--key", "daemon", "--for", "ci", "--kind", "k", `.\daemon.cmd`)
+	start := m.command("pawl.exe", "run", "--details", "{}", "--key", "daemon", "--for", "ci", "--kind", "k",
+		`.\daemon.cmd`)
 	if err := start.Run(); err != nil {
 		m.Fatal(err)
 	}
@@ -179,7 +181,8 @@ func checkTimeout(m machine) {
 }
 
 func checkInterrupt(m machine) {
-	c := m.command("pawl.exe", "run", "--details", "{}", "--key", "interrupted", "--for", "ci", "--kind", "k", `.\probe.exe`, "detach")
+	c := m.command("pawl.exe", "run", "--details", "{}", "--key", "interrupted", "--for", "ci", "--kind", "k",
+		`.\probe.exe`, "detach")
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	output := bufio.NewReader(must.Value(c.StdoutPipe()))
 	must.Succeed(m, c.Start())

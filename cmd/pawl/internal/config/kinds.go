@@ -25,7 +25,8 @@ func (c Config) validateKinds(check checker) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(c.Notify.Channels)) {
 		check(slices.Contains(c.NamedKinds(), kind),
-			"notify.channels has the kind %q, which isn't in approvals or kinds; correct the name, or add it to kinds", kind)
+			"notify.channels has the kind %q, which isn't in approvals or kinds; correct the name, or add it to kinds",
+			kind)
 	}
 }
 

@@ -22,7 +22,8 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		oneLead  = "approvals: [{kind: pay, role: lead}]\n"
 		twoLeads = "approvals: [{kind: pay, people: 2, role: lead}]\n"
 		own      = "approvals: [{kind: pay, only_asker: true}]\n"
-		group    = "roles: {lead: [staff]}\npeople_domain: a.example\npeople: {alice: {}, bob: {other_names: [bob@a.example]}}\n" +
+		group    = "roles: {lead: [staff]}\npeople_domain: a.example\npeople: {alice: {}, " +
+			"bob: {other_names: [bob@a.example]}}\n" +
 			"identity_providers: {login: {audience: p, keys: keys.json, rights: {staff: [approve]}}}\n"
 		stranded = "no one can approve .* pawl revoke --reason 'approvers changed' t-1"
 		void     = `"bob" approved pending .* pawl void bob`

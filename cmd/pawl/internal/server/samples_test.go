@@ -76,7 +76,8 @@ func TestSampleConfigurationsHaveNoWarning(t *testing.T) {
 	}
 	for text, path := range samples {
 		d := deploy(t)
-		if !strings.Contains(text, "credentials:") && strings.Contains(text, "listen:") { // the page leaves them to its reader
+		// The page leaves them to its reader.
+		if !strings.Contains(text, "credentials:") && strings.Contains(text, "listen:") {
 			text += "credentials: {carol: {token_file: carol.token, rights: [audit]}}"
 		}
 		d.write("pawl.yaml", text)
@@ -111,7 +112,8 @@ func TestThisStoreRequiresAGrant(t *testing.T) {
 	must.Succeed(t, store.With(t.Context(), func(s driver.Store) error {
 		return p.assemble(t.Context(), s, func() error {
 			d.wantKey(p, "1", "pay", false)
-			post(p, bobsToken, "/v1/grants", `{"id": "2", "for": {"principal": "alice"}, "intent": {"kind": "pay", "details": {}}}`)
+			post(p, bobsToken, "/v1/grants",
+				`{"id": "2", "for": {"principal": "alice"}, "intent": {"kind": "pay", "details": {}}}`)
 			w := post(p, appsToken, "/v1/tasks", `{"under": {"grant": "2"}, "caller": {"principal": "alice"}}`)
 			if w.Code != http.StatusCreated {
 				t.Errorf("the store's own grant gets %d %s", w.Code, w.Body)
