@@ -237,14 +237,21 @@ func finishToolCalls(t *testing.T, p *proxy, s *server, prefix string, seeded to
 	must.Succeed(t, p.stop())
 }
 
-// testProxies runs a proxy of each version on a server of the other version. All share one store.
+// testProxies runs a proxy of each version on the current server, which shares its store with a released one.
 func (v versions) testProxies(t *testing.T) {
 	dir := deploy(t, v.released, enginetest.Postgres.NewURL(t), approvalsConfig)
 	releasedServer := serve(t, v.released, dir)
 	v.migrate(t, dir)
 	currentServer := serve(t, v.current, dir)
 	released := startProxy(t, v.released, dir, "PAWL_SERVER="+currentServer.url, "PAWL_TOKEN="+bearer)
-	current := startProxy(t, v.current, dir, "PAWL_SERVER="+releasedServer.url, "PAWL_TOKEN="+bearer)
+	current := startProxy(t, v.current, dir, "PAWL_SERVER="+currentServer.url, "PAWL_TOKEN="+bearer)
+
+	// A proxy that is newer than its server only has to fail safely.
+	early := startProxy(t, v.current, dir, "PAWL_SERVER="+releasedServer.url, "PAWL_TOKEN="+bearer)
+	if r := early.credit(t, "early", ""); !r.IsError {
+		t.Errorf("a call on the released server gets %+v", r)
+	}
+	must.Succeed(t, early.stop())
 
 	// Each proxy runs one call alone, and then both follow the same request.
 	for account, proxies := range map[string][]*proxy{

@@ -36,7 +36,7 @@ const (
 	incidentConfig = `store: sqlite:unused.db
 credentials: {shop: {token_file: shop.token, principal: shop, rights: [execute]}}
 approvals: [{kind: refund, free: true}]
-kinds: {refund: {provider_file: refund.yaml}}
+kinds: {refund: {provider_file: refund.yaml}, deploy: {}}
 `
 	incidentProvider = `
 pause_after: 5
