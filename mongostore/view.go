@@ -32,7 +32,7 @@ type settingsSnapshot struct {
 // from a recent snapshot, and puts a validity period (a seal) in the write. The shard rejects the write if the
 // view is too old, or is ahead of the shard's clock. To make a change of the settings binding, it is then enough
 // to wait until all earlier seals have expired. See drainWrites, and
-// docs/internals/decisions/22-mongodb-writes.md.
+// docs/internals/decisions.md#mongodb-writes.
 type view struct {
 	*settings
 	now                   time.Time     // the store's time: the snapshot's clock plus the time elapsed since

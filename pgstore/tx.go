@@ -133,7 +133,7 @@ func (s *Store) performTx(
 // operation's row, weaken the commit, or affect the session's next user. So begin opens a cursor that makes any
 // commit fail, txGuard checks the function's SQL while it runs, and commit restores and verifies the session
 // before it commits. This protects against bugs, not against a malicious function. See
-// docs/internals/decisions/21-postgresql-sessions.md.
+// docs/internals/decisions.md#postgresql-sessions.
 type userTx struct {
 	s      *Store
 	source connSource

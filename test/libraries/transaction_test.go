@@ -100,7 +100,7 @@ func TestConcurrentDuplicatesCommitOnce(t *testing.T) {
 	}
 }
 
-// TestOnlyPawlCommits checks decision 21 for a *sql.Tx.
+// TestOnlyPawlCommits checks that a function can't commit the *sql.Tx that Pawl lends it.
 func TestOnlyPawlCommits(t *testing.T) {
 	directAndPooled(t, func(w *fixture) {
 		ignoreErr := func(do write) write {
