@@ -9,14 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"unicode/utf8"
 )
 
 // KeyPair reads a certificate chain and its private key from PEM files. Unlike tls.LoadX509KeyPair, it accepts
 // UTF-16 and byte order marks (see [ReadText]), and its errors explain common format problems.
 func KeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
-	certificate, err := ReadText(certificatePath)
-	key, keyErr := ReadText(keyPath)
+	certificate, err := readPEM(certificatePath)
+	key, keyErr := readPEM(keyPath)
 	if err := cmp.Or(err, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -34,7 +33,7 @@ func KeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
 // Certificates reads the certificates in a PEM file. Like crypto/x509, it skips invalid ones. It returns an error if
 // none is valid.
 func Certificates(path string) (all []*x509.Certificate, err error) {
-	text, err := ReadText(path)
+	text, err := readPEM(path)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil &&
 			block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
@@ -47,6 +46,16 @@ func Certificates(path string) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
+// readPEM is ReadText with advice for the binary formats of keys and certificates.
+func readPEM(path string) ([]byte, error) {
+	text, err := ReadText(path)
+	if errors.Is(err, errNotText) {
+		return nil, fmt.Errorf("%s isn't in PEM: it %w; convert DER or PKCS #12 with openssl, or save text as UTF-8",
+			path, errNotText)
+	}
+	return text, err
+}
+
 // checkPEM returns nil if text contains a PEM block, and otherwise an error that names the likely cause.
 func checkPEM(path string, text []byte) error {
 	var cause string
@@ -55,8 +64,6 @@ func checkPEM(path string, text []byte) error {
 		return nil
 	case len(bytes.TrimSpace(text)) == 0:
 		cause = "it is empty"
-	case !utf8.Valid(text):
-		cause = "it is binary, such as DER or PKCS #12; convert it with openssl"
 	case bytes.HasPrefix(text, []byte("LS0tLS1CRUdJTi")): // "-----BEGIN" in base64
 		cause = "all of it is in base64; decode it with base64 -d"
 	case bytes.Contains(text, []byte(`-----\n`)):

@@ -5,19 +5,18 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"strings"
-	"unicode"
 	"unicode/utf16"
 )
 
 // Save encodes text randomly: as UTF-8 or UTF-16, with LF or CRLF line endings, with up to two trailing newlines, and
-// with or without a byte order mark. UTF-16 always gets the mark if the text has characters outside Latin-1.
+// with a byte order mark, which is optional only for UTF-8.
 func Save(r *rand.Rand, text string) []byte {
 	text = strings.TrimRight(text, "\n") + strings.Repeat("\n", r.IntN(3))
 	if r.IntN(2) == 0 {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 	wide := r.IntN(2) == 0
-	if r.IntN(2) == 0 || wide && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxLatin1 }) {
+	if r.IntN(2) == 0 || wide {
 		text = "\ufeff" + text
 	}
 	if !wide {
