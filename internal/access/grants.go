@@ -53,6 +53,7 @@ func (s *Session) Issue(ctx context.Context, body api.Approval) (issued api.Issu
 
 // Revoke makes a grant unusable. It looks up a grant ID in the caller's tenant, but a signed token can be for any
 // tenant within the credential's limits. It requires the Revoke permission and, except in a direct session, a reason.
+// Revoking is a separate permission, because it can block approved work.
 func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
 	by, err := s.authorize(Revoke, body.Caller)
 	if err != nil {

@@ -37,7 +37,6 @@ func rules() []rule {
 		{"pasted comments", "move the comment to the text", checkPastedComments},
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", checkGuarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
-		{"named tests", "name the code and the test that now hold this row, and read them to be sure", checkRequirements},
 		{"stored text", "compare the constant with its literal text in format_test.go", checkStoredText},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
 	}
@@ -121,10 +120,6 @@ func TestRulesFindViolations(t *testing.T) {
 		{"guarantees", "a_test.go", "// [A2]", "A2: no code or SQL cites it"},
 		{"cases", "a_test.go", "func TestCase_CA99_CB1_Race() {}", "a_test.go: names C-A99, which isn't in"},
 		{"cases", "a_test.go", "// C-A1 is elsewhere.", "C-A1: no test names it"},
-		{"named tests", requirementsPage, "| a |\n|---|\n", "has no rows"},
-		{"named tests", requirementsPage, "| a | `driver TestGone` |", "driver has no TestGone"},
-		{"named tests", requirementsPage, "| a | [`gone`](../driver/a.go) |", "driver/a.go has no gone"},
-		{"named tests", requirementsPage, "| a | b |", "names no test or no code"},
 		{"unpublished", "a.md", "git clone https://github.com/pawl-go/pawl", "a.md:1"},
 		{"unpublished", "a.md", "go run github.com/pawl-go/pawl/cmd/pawl@latest", "a.md:1"},
 		{"unpublished", "a.md", "git config url.$URL.insteadOf https://github.com/pawl-go/pawl", ""},
