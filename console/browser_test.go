@@ -17,6 +17,11 @@ import (
 
 // This test runs the scripts in test/browser in Chromium. If PAWL_SCREENSHOTS names a directory, they save a
 // screenshot of each page there.
+//
+// By default, the test runs a sample, in Chromium's headless shell if that is installed. With 300 requests, it checks
+// the layout of two pages, and repeated clicks without JavaScript. Behind nginx, it runs each action with JavaScript,
+// in one width and color scheme. With PAWL_LONG=1, it uses the full Chromium, checks seven pages, repeats the clicks
+// with JavaScript too, and runs all conditions behind nginx.
 func TestConsoleWorksInChromium(t *testing.T) {
 	needtest.SecondTier(t, needtest.Browser)
 	if runtime.GOOS == "windows" {

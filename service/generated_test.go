@@ -24,6 +24,8 @@ import (
 
 // FuzzGenerated sends requests that are generated from the document. go test sends some thousands. For more, run
 // make fuzz, or go test ./service -run '^$' -fuzz Generated. To repeat a failure, set PAWL_SEED.
+//
+// make test-all runs 160 random seeds, and make long runs Go's fuzzer for half a minute.
 func FuzzGenerated(f *testing.F) {
 	if seed, err := strconv.ParseUint(os.Getenv("PAWL_SEED"), 10, 64); err == nil {
 		f.Add(seed)

@@ -5,6 +5,16 @@
 //   - Alice can't approve her own order, even if the model names another user. Bob's approval counts.
 //   - In each framework, the model reuses a call's ID and arguments, both in the same run and in the next turn with a
 //     trimmed history. Each call becomes a separate request. Replaying the saved state adds no credit.
+//
+// make examples needs micromamba. It installs the frameworks, lints the code, and runs each example. Each resumed
+// conversation runs in a new process.
+//
+// The frameworks are LangGraph, with checkpoints in a file, the OpenAI Agents SDK for Python and for TypeScript, and
+// the Vercel AI SDK. The files in environments and typescript/package.json pin their versions. For Claude Code, only
+// the hook protocol is tested: the test sends the JSON, and calls the tool.
+//
+// None of these tests runs a real model, a streamed response, Claude Code, the Claude Agent SDK, or a hosted service
+// such as LangGraph's.
 package agents
 
 import (

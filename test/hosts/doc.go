@@ -1,7 +1,14 @@
 // Package hosts tests pawl mcp with the real programs on both of its sides: the hosts that run agents, and the
-// filesystem and memory servers. docs/internals/testing.md has the commands and the limits.
+// filesystem and memory servers. They come from npm, in pinned versions.
+//
+// The tests need Linux. make hosts runs all of them, in up to 15 minutes on two busy cores. CI runs only a short
+// version of the scripted day.
 //
 // # The scripted day
+//
+// One script runs against the filesystem and memory servers, both directly and behind the proxy. Each result must be
+// identical, and so must all files at the end. make hosts runs 225 calls, and PAWL_SEED determines their order,
+// restarts, and delays.
 //
 // The script includes errors, changes that are undone, large calls, several calls in one turn, and late approvals.
 //
@@ -11,6 +18,10 @@
 // open.
 //
 // # Agent hosts
+//
+// make hosts runs Claude Code, Codex, Gemini CLI, and opencode concurrently, without a terminal. Each has an empty home
+// directory, a dummy API key, and a scripted model on the loopback address. That model also serves as their HTTP proxy,
+// and blocks all other hosts. To test a new version of a host, change programs/package.json, and update its lock file.
 //
 // The tests configure each host as in the quickstart, and check the following:
 //

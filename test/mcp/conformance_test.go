@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -36,7 +35,7 @@ func npmPackagesDir(t *testing.T) string {
 }
 
 // This test runs the official suite against the Go SDK's conformance server, directly and through the proxy. The checks
-// that pass only directly must be exactly those that docs/internals/testing.md lists.
+// that pass only directly must be exactly those that exceptions returns.
 func TestConformanceFailsOnlyDocumentedChecks(t *testing.T) {
 	suite := filepath.Join(npmPackagesDir(t), "node_modules", ".bin", "conformance")
 	server := filepath.Join(t.TempDir(), "everything-server")
@@ -171,27 +170,27 @@ func (w *fixture) compare(revision string, direct, proxied checks) {
 		case listed[name]:
 			delete(listed, name)
 		default:
-			w.Errorf("%s passes only directly, and docs/internals/testing.md doesn't list it: %s", name, problem)
+			w.Errorf("%s passes only directly, and exceptions doesn't list it: %s", name, problem)
 		}
 	}
 	for name := range listed {
-		w.Errorf("docs/internals/testing.md lists %s, which is no longer an exception", name)
+		w.Errorf("%s is no longer an exception; remove it from exceptions", name)
 	}
 	w.Logf("%d of these %d checks pass through the proxy", same, len(direct.passed()))
 }
 
-// exceptions returns the checks that docs/internals/testing.md lists for a revision and the fixture's way.
+// exceptions returns the checks that pass only directly, for a revision and the fixture's mode.
 func (w *fixture) exceptions(revision string) map[string]bool {
-	page := string(must.Value(os.ReadFile("../../docs/internals/testing.md")))
-	rows := regexp.MustCompile(`(?m)^\| `+revision+` \| ([^|]+) \| ([^|]*:[^|]*) \| [^|]+ \|$`).
-		FindAllStringSubmatch(page, -1)
 	listed := map[string]bool{}
-	for _, row := range rows {
-		if !w.hasMode(row[1]) && row[1] != "all" {
-			continue
-		}
-		for name := range strings.SplitSeq(row[2], ", ") {
-			listed[strings.Trim(name, "`")] = true
+	for _, e := range []struct{ revision, mode, check string }{
+		// An earlier scenario never answers its tool's question, so these calls are queued behind that scenario's call.
+		// Their scenarios also run alone, and must then pass.
+		{"2026-07-28", "held", "input-required-result-tampered-state:sep-2322-reject-tampered-state"},
+		{"2026-07-28", "held", "input-required-result-validate-input:sep-2322-error-on-protocol-error"},
+		{"2026-07-28", "held", "input-required-result-validate-input:sep-2322-validate-input-responses"},
+	} {
+		if e.revision == revision && w.hasMode(e.mode) {
+			listed[e.check] = true
 		}
 	}
 	return listed

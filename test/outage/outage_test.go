@@ -1,6 +1,3 @@
-// These tests play bad days on the simulated clock, with a provider that doesn't deduplicate, and count the actions
-// that need an operator. Each runs with a gate, with a worker behind one server, and with a worker behind two
-// servers in round robin.
 package outage_test
 
 import (

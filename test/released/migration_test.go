@@ -57,8 +57,12 @@ func statesOf(release releasedtest.Release) []storeState {
 	return []storeState{withQuotas}
 }
 
-// TestMigrationKeepsEveryRow has a release of each layout write stores and stop. The working tree migrates them, and
-// finishes their open work. PAWL_TEST_RELEASES can list other commits to use instead, from version 0.3 on.
+// TestMigrationKeepsEveryRow has a release of each layout write stores on SQLite, PostgreSQL, and MongoDB, and stop.
+// The previous release writes stores without a rule, with quotas, and with a pause. The working tree migrates them,
+// compares every row, and finishes their open work.
+//
+// Versions 0.4 and 1.0 run only with PAWL_LONG=1. PAWL_TEST_RELEASES can list other commits to use instead, from
+// version 0.3 on.
 func TestMigrationKeepsEveryRow(t *testing.T) { // [A18]
 	needBinaries(t)
 	current := releasedtest.BuildCurrent(t)

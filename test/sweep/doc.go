@@ -1,7 +1,20 @@
 // Package sweep injects HTTP faults at each request of each client's flows, against a real pawl serve. It compares what
 // the client reports with the stored state, and with the number of calls that a provider counted.
 //
-// By default, it runs a sample that PAWL_SEED selects. PAWL_LONG=1 runs everything. See docs/internals/testing.md.
+// It covers the Go client, the Python and TypeScript packages, the commands that request, decide, run, or resolve an
+// action, pawl mcp --server, and the agent examples. It doesn't wait for leases to expire, and runs no recovery
+// workers; test/sdk covers both.
+//
+// # Commands
+//
+//	PAWL_TIER=2 go test ./test/sweep
+//	PAWL_LONG=1 go test -v -timeout 60m ./test/sweep
+//
+// The first command runs a sample that has every flow and every fault, as make test-all does. PAWL_SEED selects the
+// sample. The second injects every fault at every request. It takes about 11 minutes on two cores, and finds no
+// violations. A failure prints the run's requests, and the command that reruns it.
+//
+// # Faults and violations
 //
 // The runs share a real pawl serve on SQLite, except that each run of pawl mcp starts its own. Each run has its own
 // fault proxy, and a provider that counts calls.

@@ -23,6 +23,9 @@ import (
 )
 
 // The drill follows the manual: work, a backup, more work, a restore, the import, and then every client retries.
+//
+// It has 147 actions, and runs on SQLite, or with PAWL_LONG=1, on each store. No action is paid twice or reported as
+// never run. If the file has only the providers' payments, 11 canceled actions run.
 func TestDrill(t *testing.T) {
 	for file, hasExport := range map[string]bool{"export": true, "providers' lists": false} {
 		t.Run("SQLite/"+file, func(t *testing.T) {

@@ -61,6 +61,7 @@ type incident struct {
 }
 
 // A server runs on the simulated clock, and Prometheus evaluates the shipped rules on its scraped metrics.
+// Healthy traffic lasts 150 simulated minutes, or a simulated day with PAWL_LONG=1.
 func TestEachIncidentIsNoticed(t *testing.T) {
 	needtest.SecondTier(t, needtest.Deployment)
 	needtest.Programs(t, "promtool")
