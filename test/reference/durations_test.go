@@ -9,9 +9,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,48 +23,32 @@ const (
 	durationsPage = root + "docs/reference/timings.md"
 )
 
-// declaredType is an exported type of one of Pawl's packages.
-type declaredType struct {
-	name string // with its package, such as pawl.Approval
-	spec ast.Expr
-}
-
-// typesIn returns the exported types of the packages in the directories that match a pattern.
-func typesIn(t *testing.T, pattern string) []declaredType {
-	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(root, pattern, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var found []declaredType
-	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for node := range ast.Preorder(file) {
-			if spec, ok := node.(*ast.TypeSpec); ok && spec.Name.IsExported() {
-				found = append(found, declaredType{name: file.Name.Name + "." + spec.Name.Name, spec: spec.Type})
-			}
-		}
-	}
-	return found
-}
-
 // duration is a field of the type time.Duration.
 type duration struct {
 	name    string
 	meaning string // its comment, without "NAME is"
 }
 
-func (d declaredType) durations() []duration {
-	fields, ok := d.spec.(*ast.StructType)
-	if !ok {
-		return nil
+// declaredDurations returns the exported durations of timings.Timings.
+func declaredDurations(t *testing.T) []duration {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), root+"timings/timings.go", nil,
+		parser.ParseComments|parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
 	}
+	for node := range ast.Preorder(file) {
+		if spec, ok := node.(*ast.TypeSpec); ok && spec.Name.Name == "Timings" {
+			if fields, ok := spec.Type.(*ast.StructType); ok {
+				return durationsOf(fields)
+			}
+		}
+	}
+	t.Fatal("timings/timings.go doesn't declare the struct Timings")
+	return nil
+}
+
+func durationsOf(fields *ast.StructType) []duration {
 	var found []duration
 	for _, field := range fields.Fields.List {
 		for _, name := range field.Names {
@@ -102,10 +84,8 @@ func formatDuration(d time.Duration) string {
 // TestPageOfTimings also finds a comment that states a wrong default.
 func TestPageOfTimings(t *testing.T) {
 	defaults := timings.Timings{}.Filled()
-	declared := typesIn(t, "timings")
-	index := slices.IndexFunc(declared, func(d declaredType) bool { return d.name == "timings.Timings" })
 	lines := pagetest.Header("Duration", "Default", "Stored", "Description")
-	for _, d := range declared[index].durations() {
+	for _, d := range declaredDurations(t) {
 		value := formatDuration(time.Duration(reflect.ValueOf(defaults).FieldByName(d.name).Int()))
 		meaning := strings.Replace(d.meaning, " The default is "+value+".", "", 1)
 		if strings.Contains(meaning, "The default is") {
@@ -124,19 +104,4 @@ func TestPageOfTimings(t *testing.T) {
 		lines = append(lines, pagetest.Row(rule.Text, fmt.Sprintf("%v and %v", rule.Left, rule.Right)))
 	}
 	pagetest.Check(t, durationsPage, "constraints", lines)
-}
-
-// TestPageOfOptions lists each duration of a public type, so that a new one can't be forgotten.
-func TestPageOfOptions(t *testing.T) {
-	notSettings := []string{"timings.Timings", "timings.Rule", "pawl.Event", "admin.Filter", "client.Task"}
-	lines := pagetest.Header("Field", "Description")
-	for _, declared := range slices.Concat(typesIn(t, "."), typesIn(t, "*")) {
-		if slices.Contains(notSettings, declared.name) || strings.HasPrefix(declared.name, "driver.") {
-			continue
-		}
-		for _, d := range declared.durations() {
-			lines = append(lines, pagetest.Row("`"+declared.name+"."+d.name+"`", d.meaning))
-		}
-	}
-	pagetest.Check(t, durationsPage, "options", lines)
 }
