@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -299,9 +300,8 @@ func TestRestartWarnsOfRemovedApprover(t *testing.T) {
 func TestOversizedURLFileIsNotRead(t *testing.T) {
 	var c config.Config
 	c.Notify.URLFile = filepath.Join(t.TempDir(), "chat.url")
-	must.Succeed(t, os.WriteFile(c.Notify.URLFile, nil, 0o600))
-	for size, want := range map[int64]int{100: 1, 32 << 20: 0} {
-		must.Succeed(t, os.Truncate(c.Notify.URLFile, size))
+	for size, want := range map[int]int{100: 1, 32 << 20: 0} {
+		must.Succeed(t, os.WriteFile(c.Notify.URLFile, bytes.Repeat([]byte("a"), size), 0o600))
 		if got := len(hashStartupFiles(c)); got != want {
 			t.Errorf("with %d bytes, %d files were hashed", size, got)
 		}
