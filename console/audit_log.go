@@ -6,6 +6,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/csvexport"
 )
 
 func (v *pageContext) parseLogFilter() (admin.LogFilter, error) {
@@ -51,6 +52,6 @@ func exportAuditLog(v *pageContext) error {
 		return err
 	}
 	return v.sendCSV(api.ExportOfAdminLog(f), func(w *download) (api.ExportStats, error) {
-		return api.WriteAdminLogCSV(v.ctx, w, v.session.AdminLog, f)
+		return csvexport.WriteAuditLog(v.ctx, w, v.session.AdminLog, f)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/csvexport"
 )
 
 // contextWithActor returns a context that carries the user to record in the audit log. It falls back to the numeric
@@ -41,7 +42,7 @@ func (c *adminLogCommand) Run(ctx context.Context) error {
 	return c.withBackend(ctx, func(b backend) error {
 		if c.CSV {
 			return c.exportCSV(ctx, b, api.ExportOfAdminLog(f), func(w io.Writer) (api.ExportStats, error) {
-				return api.WriteAdminLogCSV(ctx, w, b.AdminLog, f)
+				return csvexport.WriteAuditLog(ctx, w, b.AdminLog, f)
 			})
 		}
 		page, err := b.AdminLog(ctx, f)

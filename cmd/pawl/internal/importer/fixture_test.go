@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/importer"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/csvexport"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -96,7 +96,7 @@ func newGate(t *testing.T, s driver.Store, handlers ...pawl.Handler) *pawl.Gate 
 func exportOf(t *testing.T, s driver.Store) string {
 	var file bytes.Buffer
 	session := access.Direct(t.Context(), s, access.DirectOptions{User: "operator"})
-	must.Value(api.WriteCSV(t.Context(), &file, session.Operations, admin.Filter{}))
+	must.Value(csvexport.WriteOperations(t.Context(), &file, session.Operations, admin.Filter{}))
 	return file.String()
 }
 

@@ -1,4 +1,4 @@
-package api
+package csvexport
 
 import (
 	"encoding/csv"
@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/api"
 )
 
 // TestRequestsThatMoveAreExportedOnce: requests change between the pages of an export [L2].
@@ -32,8 +33,8 @@ func TestRequestsThatMoveAreExportedOnce(t *testing.T) {
 	}
 	var text strings.Builder
 	read := 0
-	n, err := WriteReviewsCSV(&text, approvals.Filter{}, func(approvals.Filter) (ReviewList, error) {
-		page := ReviewList{Approvals: pages[read]} // panics on an unnecessary extra call
+	n, err := WriteRequests(&text, approvals.Filter{}, func(approvals.Filter) (api.ReviewList, error) {
+		page := api.ReviewList{Approvals: pages[read]} // panics on an unnecessary extra call
 		read++
 		for _, r := range page.Approvals {
 			page.Next = driver.Position{At: r.AskedAt}.Cursor()
