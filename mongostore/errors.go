@@ -15,7 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // The MongoDB error codes that the store handles specially.
@@ -263,7 +263,7 @@ func classify(err error, class driver.Class) error {
 
 // wrapPartial classifies the error of a call that has already changed something. done describes that change.
 func wrapPartial(done string, err error) error {
-	return partialerr.WrapPartial(done, classify(err, driver.ErrUnavailable))
+	return storekit.WrapPartial(done, classify(err, driver.ErrUnavailable))
 }
 
 func misconfigured(format string, args ...any) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/auditlog"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storekit/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -108,7 +108,7 @@ func (s *Store) raiseRetention(ctx context.Context) error {
 			return err
 		}
 		if wrote {
-			storemsg.WarnRetentionRaised(ctx, s.options.Logger)
+			storekit.WarnRetentionRaised(ctx, s.options.Logger)
 			return nil
 		}
 	}

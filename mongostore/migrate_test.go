@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -35,7 +35,7 @@ func testMigrationRunsOnlyIfAllowed(t *testing.T, uri string) { // [A18]
 	running, _ := openFaulty(t, uri, Options{wait: noWait})
 	equal(t, "a new store's format", formatOf(t, running), format)
 	outdate(t, running, 1)
-	forbidden := storehint.WithoutMigration(t.Context())
+	forbidden := storekit.WithoutMigration(t.Context())
 	_, err := Open(forbidden, uri, nil)
 	wantError(t, err, driver.ErrMisconfigured, "pawl migrate")
 	equal(t, "the problems", len(must.Value(Inspect(forbidden, uri, nil)).Problems), 1)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl"
 	asking "github.com/pawl-go/pawl/approvals"
-	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/timings"
@@ -117,7 +117,7 @@ func TestApprovalsBehindAPooler(t *testing.T) {
 			if setting != "default_pool_size = 1" {
 				return
 			}
-			for _, name := range []namedsql.Name{"lock_request", "put_request", "swap_request_many", "issue"} {
+			for _, name := range []storekit.StatementName{"lock_request", "put_request", "swap_request_many", "issue"} {
 				if querySessionInt(t, s, "SELECT count(*) FROM pg_prepared_statements WHERE statement = "+
 					quoteLiteral(s.sql[name])) == 0 {
 					t.Errorf("the session hasn't kept %s", name)

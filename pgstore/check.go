@@ -9,8 +9,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storekit/storecheck"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -21,7 +20,7 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 	if wait.HasPriority(ctx) {
 		w = workloadOwner
 	}
-	wantsCounts := storehint.WantsCounts(ctx)
+	wantsCounts := storekit.WantsCounts(ctx)
 	check := func(ctx context.Context, sess session) (driver.Facts, error) {
 		if err := s.probeCommit(ctx, sess); err != nil {
 			return driver.Facts{}, err
@@ -62,7 +61,7 @@ const largeProbeSize = 1850
 // On a full disk, a small row can still fit into gaps that are too small for real operations. But each probe leaves a
 // dead row until the next vacuum, so the row is large only while free space is in doubt.
 func (s *Store) probeAdmission(ctx context.Context, sess session) error {
-	n := storecheck.ProbeOperation(s.identity.StoreID)
+	n := storekit.ProbeOperation(s.identity.StoreID)
 	large := !s.hasSpace.Load()
 	if large {
 		n.Intent.Details = strings.Repeat(" ", largeProbeSize)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -26,8 +26,8 @@ func TestFormatOfDetailsInARequest(t *testing.T) {
 // Senders of all versions share a chat's rate limit through the row with this key.
 func TestFormatOfRateLimitKey(t *testing.T) {
 	const key = `'pace ' || $1::text`
-	statements := namedsql.Load(sqlFiles)
-	for _, name := range []namedsql.Name{"find_rate_limit", "put_rate_limit"} {
+	statements := storekit.LoadStatements(sqlFiles)
+	for _, name := range []storekit.StatementName{"find_rate_limit", "put_rate_limit"} {
 		if !strings.Contains(statements[name], key) {
 			t.Errorf("the statement %s doesn't use the key %s", name, key)
 		}

@@ -11,7 +11,7 @@ import (
 	asking "github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 type note struct{ Text string }
@@ -38,7 +38,7 @@ func TestProbeHidesNoDuplicate(t *testing.T) { // [Q13]
 					wantError(t, err, driver.ErrPending)
 				}
 				ask(id)
-				known, err := s.Find(storehint.WithDuplicateProbe(ctx), rules.GrantOperationID(s.identity, "eu", id))
+				known, err := s.Find(storekit.WithDuplicateProbe(ctx), rules.GrantOperationID(s.identity, "eu", id))
 				wantError(t, err, "")
 				if !known.NoDuplicates {
 					t.Errorf("%s: the probe suspects a duplicate", id)
@@ -109,7 +109,7 @@ func TestCorruptDetailsFailNoOtherReadInTheBatch(t *testing.T) {
 	g.exec(t, `UPDATE @@.requests SET record = replace(record, '"Details":"', '"Details":') WHERE record ~ 'corrupt'`)
 	read := func(id string) func() {
 		return func() {
-			ctx := storehint.WithDuplicateProbe(t.Context())
+			ctx := storekit.WithDuplicateProbe(t.Context())
 			known, err := g.s.Find(ctx, rules.GrantOperationID(g.s.identity, "", id))
 			if known.NoDuplicates != (id != "corrupt") {
 				t.Errorf("%s: NoDuplicates is %v; error: %v", id, known.NoDuplicates, err)

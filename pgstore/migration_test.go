@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
@@ -48,7 +48,7 @@ func TestMigration_RunsOnlyIfAllowedAndKeepsInstancesRunning(t *testing.T) { // 
 	running := p.open(t, Options{})
 	p.wantFormat(t, "when it is new", format)
 	p.outdate(t, 1)
-	forbidden := storehint.WithoutMigration(t.Context())
+	forbidden := storekit.WithoutMigration(t.Context())
 	wantError(t, errorOf(Open(forbidden, p.dsn, options)), driver.ErrMisconfigured, "pawl migrate")
 	wantText(t, must.Value(Inspect(forbidden, p.dsn, options)).Problems, "pawl migrate")
 	wantText(t, must.Value(Inspect(t.Context(), p.dsn, options)).Warnings, "pawl migrate")
@@ -64,7 +64,7 @@ func TestFormatSurvivesAResumeByThePreviousRelease(t *testing.T) { // [H3]
 	options := &Options{Schema: p.schema}
 	s := p.open(t, Options{})
 	p.setFormat(t, 3)
-	must.Succeed(t, must.Value(Open(storehint.WithoutMigration(t.Context()), p.dsn, options)).Close())
+	must.Succeed(t, must.Value(Open(storekit.WithoutMigration(t.Context()), p.dsn, options)).Close())
 	must.Succeed(t, s.Guard(t.Context(), []string{"payout"}))
 	p.wantFormat(t, "after a rule", 3)
 	must.Succeed(t, Migrate(t.Context(), p.dsn, options))

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storecheck"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
@@ -98,7 +98,7 @@ func TestReadOnlySessionStaysReadOnly(t *testing.T) { // [A14]
 
 func TestUntestedVersionOpensWithAWarning(t *testing.T) {
 	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
-	for major, want := range map[int]int{storecheck.NewestTestedPostgres: 0, storecheck.NewestTestedPostgres + 1: 1} {
+	for major, want := range map[int]int{storekit.NewestTestedPostgres: 0, storekit.NewestTestedPostgres + 1: 1} {
 		var log strings.Builder
 		options := Options{
 			Schema: p.schema,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storekit/storemove"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // format is the version of the tables. Only a migration raises a file's format.
@@ -36,8 +36,8 @@ func decodeTimings(text string) (a storedTimings, version int, err error) {
 	if wrapped.MovedTo != "" { // [A15]
 		return a, 0, &driver.Error{
 			Class: driver.ErrMisconfigured,
-			Text:  storemove.StoreMovedMessage(wrapped.MovedTo),
-			Cause: storemove.ErrSealed,
+			Text:  storekit.StoreMovedMessage(wrapped.MovedTo),
+			Cause: storekit.ErrSealed,
 		}
 	}
 	if wrapped.Version > format { // [Q6]

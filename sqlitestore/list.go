@@ -6,7 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // Entries implements [driver.Store]. It returns an operation's log, oldest entry first.
@@ -23,7 +23,7 @@ func (s *Store) Operations(ctx context.Context, f driver.Filter) (page driver.Pa
 	if err != nil {
 		return page, err
 	}
-	name := namedsql.Name("list_operations")
+	name := storekit.StatementName("list_operations")
 	if rules.SelectsOnlyUnsettled(f) {
 		name = "list_unsettled"
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // Match implements [driver.Matcher]. It finds approval requests or operations by their intent, for duplicate warnings.
@@ -20,7 +20,7 @@ func (s *Store) Match(ctx context.Context, p driver.Pattern) (found []driver.Mat
 			positions[details] = i
 		}
 		collect := func(r *row) { found = append(found, r.match(positions)) }
-		of := namedsql.Name(p.Of)
+		of := storekit.StatementName(p.Of)
 		args := []any{jsonList(p.Tenants), jsonList(p.Kinds), jsonList(p.Details), jsonList(t.actionHashes(p))}
 		if !p.Newest {
 			return t.forEach("match_"+of, collect, append(args, int64(p.Limit))...)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/formattest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -143,7 +143,7 @@ func TestCurrentFormatNeedsEveryTable(t *testing.T) { // [A18]
 
 func TestMigration_CanBeForbidden(t *testing.T) { // [A18]
 	path, _ := newOutdatedFile(t, 3)
-	ctx := storehint.WithoutMigration(t.Context())
+	ctx := storekit.WithoutMigration(t.Context())
 	wantMisconfigured(t, "pawl migrate", errorOf(Open(ctx, path, nil)))
 	if facts := must.Value(Inspect(ctx, path)); len(facts.Problems) != 1 {
 		t.Errorf("the problems are %q", facts.Problems)

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // read runs f in a read-only snapshot on a pooled connection. Pawl never calls a provider based only on such a
@@ -48,10 +48,10 @@ func (s *Store) runInSnapshot(ctx context.Context, f func(*txn) error) error {
 func (s *Store) Find(ctx context.Context, id driver.OperationID) (known driver.Known, err error) {
 	err = s.read(ctx, func(t *txn) (err error) {
 		known, err = s.find(t, id)
-		if err == nil && storehint.WantsDuplicateProbe(ctx) && known.Progress().Waiting {
+		if err == nil && storekit.WantsDuplicateProbe(ctx) && known.Progress().Waiting {
 			known.NoDuplicates, err = t.rulesOutDuplicates(known.Request)
 		}
-		if key, isWanted := storehint.WantedKey(ctx); isWanted && err == nil {
+		if key, isWanted := storekit.WantedKey(ctx); isWanted && err == nil {
 			known.Key = &driver.Known{Now: t.now, Epoch: t.epoch} // a key has neither a grant nor a request
 			known.Key.Operation, err = t.findOperation(key)
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/namedsql"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // Scan implements [driver.Scanner]. It returns summaries of operations or grants, newest first.
@@ -14,7 +14,7 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 	}
 	at, id, _ := parseCursor(scan.Cursor)
 	err = s.readList(ctx, func(t *txn) error {
-		return t.forEach("scan_"+namedsql.Name(scan.Of), func(r *row) {
+		return t.forEach("scan_"+storekit.StatementName(scan.Of), func(r *row) {
 			rows = append(rows, driver.Brief{
 				Position:  driver.Position{At: r.time(), ID: driver.OperationID(r.blob())},
 				Issuer:    r.text(),

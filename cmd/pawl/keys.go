@@ -6,7 +6,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/text/readable"
 	"github.com/pawl-go/pawl/jwtgrant"
 )
@@ -49,7 +49,7 @@ func (c *keysCommand) Run() error {
 	}
 	list, err := keys.List()
 	if err != nil && c.Action != "list" {
-		return partialerr.WrapPartial("the key file was updated", err)
+		return storekit.WrapPartial("the key file was updated", err)
 	}
 	if err != nil {
 		return err

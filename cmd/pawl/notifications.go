@@ -8,7 +8,7 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
-	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 type noticesCommand struct {
@@ -36,7 +36,7 @@ func (c *noticesCommand) Run(ctx context.Context) error {
 		if c.Retry {
 			n, err := access.RetryNotices(ctx, s)
 			if err != nil {
-				return partialerr.WrapPartial(fmt.Sprintf("%d notifications are due now", n), err)
+				return storekit.WrapPartial(fmt.Sprintf("%d notifications are due now", n), err)
 			}
 			return c.print(map[string]any{"due": n}, display.Table{{"due now", n}})
 		}

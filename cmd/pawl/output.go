@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
-	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // outputFlags select between text for users and JSON for scripts.
@@ -25,7 +25,7 @@ func (o outputFlags) printReview(r approvals.Review) error { return o.printText(
 func (o outputFlags) printText(v any, text string) error {
 	const done = "the command has done its work"
 	if o.JSON {
-		return partialerr.WrapPartial(done, display.JSON(v))
+		return storekit.WrapPartial(done, display.JSON(v))
 	}
-	return partialerr.WrapPartial(done, display.Raw(text))
+	return storekit.WrapPartial(done, display.Raw(text))
 }

@@ -78,8 +78,8 @@ func OperationColumns() []string {
 	}
 }
 
-// WriteOperations writes the operations that f selects as CSV that is safe to open in a spreadsheet. It calls list for each
-// page. It returns what it has written, even along with an error.
+// WriteOperations writes the operations that f selects as CSV that is safe to open in a spreadsheet. It calls list for
+// each page. It returns what it has written, even along with an error.
 func WriteOperations(
 	ctx context.Context, w io.Writer, list func(context.Context, admin.Filter) (api.OperationList, error),
 	f admin.Filter,

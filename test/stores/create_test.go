@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storemsg"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
@@ -44,7 +44,7 @@ func TestOnlyOneOfEightCreatesSucceeds(t *testing.T) { // [A1]
 				case err == nil:
 					created <- own
 					must.Succeed(t, store.Close())
-				case !errors.Is(err, storemsg.ErrStoreExists) || !errors.Is(err, driver.ErrMisconfigured):
+				case !errors.Is(err, storekit.ErrStoreExists) || !errors.Is(err, driver.ErrMisconfigured):
 					t.Errorf("got the error %v, want one for an existing store", err)
 				}
 			})

@@ -50,7 +50,8 @@ func TestNoStatementNameIsUnknownOrUnused(t *testing.T) {
 	}
 }
 
-// referencedStatements returns a store's constants of the type namedsql.Name, and the parts that its macros stand for.
+// referencedStatements returns a store's constants of the type storekit.StatementName, and the parts that its macros
+// stand for.
 func referencedStatements(store *packages.Package, sql string) (names []string) {
 	macros := sqlComment.ReplaceAllString(sql, "")
 	for _, expression := range store.TypesInfo.Types {
@@ -60,7 +61,7 @@ func referencedStatements(store *packages.Package, sql string) (names []string) 
 		text := constant.StringVal(expression.Value)
 		name := notPartOfName.ReplaceAllString(text, "")
 		switch {
-		case strings.HasSuffix(expression.Type.String(), "namedsql.Name") && name != "":
+		case strings.HasSuffix(expression.Type.String(), "storekit.StatementName") && name != "":
 			names = append(names, name)
 		case strings.HasPrefix(text, "@"):
 			macros += " " + text

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
-	"github.com/pawl-go/pawl/internal/storekit/partialerr"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // Run moves the SQLite store at path to the PostgreSQL schema at to, and seals the file. It calls report with a line of
@@ -125,16 +125,16 @@ func (m *mover) finish(ctx context.Context) error {
 		return err
 	}
 	if err := m.copyStore(ctx); err != nil {
-		return partialerr.WrapPartial("the move hasn't finished, so run the same command again", classify(err))
+		return storekit.WrapPartial("the move hasn't finished, so run the same command again", classify(err))
 	}
 
 	m.report("Sealing the file.")
 	if err := m.src.commitSeal(ctx, found.moveID, m.dst.location); err != nil {
-		return partialerr.WrapPartial("the file may be sealed, so run the same command again", classify(err))
+		return storekit.WrapPartial("the file may be sealed, so run the same command again", classify(err))
 	}
 	m.report("Activating the PostgreSQL store.")
 	if err := m.dst.commit(ctx); err != nil {
-		return partialerr.WrapPartial("the file is sealed, so run the same command again", classify(err))
+		return storekit.WrapPartial("the file is sealed, so run the same command again", classify(err))
 	}
 	m.report("The store has moved. Keep the sealed file. " +
 		"Its backups and copies aren't sealed, so never start Pawl on one of them.")

@@ -1,5 +1,4 @@
-// Package storemsg contains the messages that all stores give their operator in the same situation.
-package storemsg
+package storekit
 
 import (
 	"context"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/storekit/storehint"
 	"github.com/pawl-go/pawl/internal/text/audience"
 )
 
@@ -55,7 +53,7 @@ func WarnGrantCutoff(ctx context.Context, log *slog.Logger, e driver.Epoch) {
 // ReportOutdated adds to f that the store needs a migration, for which advice is the step. It is a problem only if ctx
 // forbids the migration, because opening the store otherwise runs it.
 func ReportOutdated(ctx context.Context, f *driver.Facts, advice string) {
-	if storehint.MayMigrate(ctx) {
+	if MayMigrate(ctx) {
 		f.Warnings = append(f.Warnings, OutdatedMessage(advice))
 		return
 	}

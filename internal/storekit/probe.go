@@ -1,5 +1,4 @@
-// Package storecheck has what the stores share for checking a database: the probe operation, and the tested versions.
-package storecheck
+package storekit
 
 import (
 	"crypto/rand"

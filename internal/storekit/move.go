@@ -1,5 +1,4 @@
-// Package storemove has what the stores need to recognize the two ends of a move from SQLite to PostgreSQL.
-package storemove
+package storekit
 
 import (
 	"errors"

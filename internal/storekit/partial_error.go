@@ -1,5 +1,4 @@
-// Package partialerr reports which steps of a failed call have already taken effect.
-package partialerr
+package storekit
 
 // PartialError is the error of a multi-step call that failed after some steps had taken effect. It has the class of
 // Err.

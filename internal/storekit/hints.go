@@ -1,0 +1,58 @@
+package storekit
+
+import (
+	"context"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// This file has the context values that tell a store what else its caller needs, or doesn't need. A store that ignores
+// a hint is slower, but still correct.
+
+type duplicateProbeKey struct{}
+
+// WithDuplicateProbe tells a store that the caller of Find or Consider will search for duplicates, unless the store
+// sets driver.Known.NoDuplicates. Other reads don't pay for that check.
+func WithDuplicateProbe(ctx context.Context) context.Context {
+	return context.WithValue(ctx, duplicateProbeKey{}, true)
+}
+
+// WantsDuplicateProbe reports whether ctx is from [WithDuplicateProbe].
+func WantsDuplicateProbe(ctx context.Context) bool { return ctx.Value(duplicateProbeKey{}) != nil }
+
+type withoutCountsKey struct{}
+
+// WithoutCounts returns a context in which a store's Check and Inspect skip counting the unsettled operations. Counting
+// can be slow, which must not look like an outage.
+func WithoutCounts(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutCountsKey{}, true)
+}
+
+// WantsCounts reports whether ctx isn't from [WithoutCounts].
+func WantsCounts(ctx context.Context) bool { return ctx.Value(withoutCountsKey{}) == nil }
+
+type keyReadKey struct{}
+
+// WithKeyRead tells a store that the caller of Consider also needs the records under id, which it reads separately
+// unless the store sets driver.Known.Key.
+func WithKeyRead(ctx context.Context, id driver.OperationID) context.Context {
+	return context.WithValue(ctx, keyReadKey{}, id)
+}
+
+// WantedKey returns the ID from [WithKeyRead], or false if ctx has none.
+func WantedKey(ctx context.Context) (driver.OperationID, bool) {
+	id, ok := ctx.Value(keyReadKey{}).(driver.OperationID)
+	return id, ok
+}
+
+type withoutMigrationKey struct{}
+
+// WithoutMigration returns a context in which Open fails instead of migrating a store, and Inspect reports the missing
+// migration as a problem. The previous release may still be using that store. Unlike the other hints, every store
+// must obey this one.
+func WithoutMigration(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutMigrationKey{}, true)
+}
+
+// MayMigrate reports whether ctx isn't from [WithoutMigration].
+func MayMigrate(ctx context.Context) bool { return ctx.Value(withoutMigrationKey{}) == nil }
