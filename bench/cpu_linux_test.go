@@ -47,6 +47,32 @@ func BenchmarkPostgresCPU(b *testing.B) {
 	}
 }
 
+// BenchmarkSQLiteCPU is like BenchmarkPostgresCPU, for a process with a SQLite store.
+func BenchmarkSQLiteCPU(b *testing.B) {
+	released, current := buildRates(b, baseline(b))
+	for workload, actions := range map[string]int{"key": 1000, "approver": 200} {
+		for _, callers := range []int{1, 64} {
+			b.Run(fmt.Sprint(workload, "/", callers), func(b *testing.B) {
+				measure := func(program string) cpuFunc {
+					return sqliteCPU(b, program, workload, callers, actions*min(callers, 3))
+				}
+				compareCPU(b, 21, measure(released), measure(current))
+			})
+		}
+	}
+}
+
+// sqliteCPU measures testdata/rates on a new store.
+func sqliteCPU(b *testing.B, program, workload string, callers, actions int) cpuFunc {
+	p := startRates(b, program, newSQLiteURL(b), workload)
+	b.Cleanup(p.stop)
+	return func() float64 {
+		before := cpuSeconds(b, p.Process)
+		p.run(callers, actions)
+		return (cpuSeconds(b, p.Process) - before) / float64(actions)
+	}
+}
+
 // postgresCPU measures testdata/rates and its database sessions.
 func postgresCPU(b *testing.B, server *pgtest.Server, program, workload string, callers, actions int) cpuFunc {
 	const sessions = `SELECT array_agg(pid) FROM pg_stat_activity
