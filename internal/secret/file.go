@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -27,10 +28,13 @@ const (
 	byteOrderMark = "\ufeff"
 )
 
-var errNotText = errors.New("is binary, or UTF-16 without a byte order mark")
+// ErrNotText matches the error for a file that is binary, or isn't entirely in one supported encoding.
+var ErrNotText = errors.New("is binary, is UTF-16 without a byte order mark, " +
+	"or mixes encodings, as after >> in PowerShell")
 
-// ReadText reads a text file of at most 16 MiB, and returns it in UTF-8, without byte order marks. A file with a NUL
-// character is an error.
+// ReadText reads a text file of at most 16 MiB, and returns it in UTF-8, without byte order marks. If the file has a
+// NUL or an incomplete UTF-16 character, the error matches [ErrNotText]. ReadText then still returns the text, without
+// NULs, for a caller that must honor the restrictions in an invalid file.
 func ReadText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -46,18 +50,20 @@ func ReadText(path string) ([]byte, error) {
 	}
 	text, err := decode(raw)
 	if err != nil {
-		return nil, fmt.Errorf("%s %w; save it as UTF-8 text", path, err)
+		return text, fmt.Errorf("%s %w; write all of it again in UTF-8", path, err)
 	}
 	return text, nil
 }
 
-// decode converts the content of a file to UTF-8. Its only error is errNotText.
+// decode converts the content of a file to UTF-8. Its only error is ErrNotText, which comes with the text.
 func decode(raw []byte) ([]byte, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), raw)
-	if err != nil || bytes.IndexByte(text, 0) >= 0 {
-		return nil, errNotText
-	}
 	// Converting or joining files leaves more marks at the start of a line, where they would hide a certificate.
 	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-	return bytes.ReplaceAll(text, []byte("\n"+byteOrderMark), []byte("\n")), nil
+	text = bytes.ReplaceAll(text, []byte("\n"+byteOrderMark), []byte("\n"))
+	isIncomplete := !utf8.Valid(raw) && bytes.Contains(text, []byte(string(utf8.RuneError)))
+	if err != nil || isIncomplete || bytes.IndexByte(text, 0) >= 0 {
+		return bytes.ReplaceAll(text, []byte{0}, nil), ErrNotText
+	}
+	return text, nil
 }

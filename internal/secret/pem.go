@@ -49,9 +49,9 @@ func Certificates(path string) (all []*x509.Certificate, err error) {
 // readPEM is ReadText with advice for the binary formats of keys and certificates.
 func readPEM(path string) ([]byte, error) {
 	text, err := ReadText(path)
-	if errors.Is(err, errNotText) {
-		return nil, fmt.Errorf("%s isn't in PEM: it %w; convert DER or PKCS #12 with openssl, or save text as UTF-8",
-			path, errNotText)
+	if errors.Is(err, ErrNotText) {
+		return nil, fmt.Errorf("%s isn't in PEM: it %w; convert DER or PKCS #12 with openssl, or write it in UTF-8",
+			path, ErrNotText)
 	}
 	return text, err
 }

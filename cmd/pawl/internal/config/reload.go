@@ -35,11 +35,12 @@ import (
 func (c Config) Salvage(path string) (Config, error) {
 	c.salvaged = true
 	data, err := secret.ReadText(path)
-	if err != nil || len(bytes.TrimSpace(data)) == 0 {
+	if len(bytes.TrimSpace(data)) == 0 {
 		return c, errors.New("nothing was read, so all access of the last configuration still works")
 	}
 	var document yaml.Node
-	if yaml.Load(data, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+	if err != nil || yaml.Load(data, &document) != nil ||
+		len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
 		if lines := clientCALine.FindAll(data, -1); lines != nil {
 			c.salvageClientCA(bytes.Join(lines, []byte("\n")), path)
 		}

@@ -26,3 +26,16 @@ func TestSalvageAppliesConsoleRestrictions(t *testing.T) {
 		}
 	}
 }
+
+// Windows PowerShell's >> appends UTF-16 to a file in UTF-8.
+func TestRestrictionsApplyInAFileThatMixesEncodings(t *testing.T) {
+	last := Config{Credentials: map[string]Credential{"app": {}, "bob": {}}}
+	path := write(t, "credentials:\n  app: {}\n"+strings.Join(strings.Split("approvals: []\r\n", ""), "\x00")+"\x00")
+	c, err := last.Salvage(path)
+	if _, kept := c.Credentials["app"]; err == nil || !kept || len(c.Credentials) != 1 {
+		t.Errorf("the credentials are %v, and the error is %v", c.Credentials, err)
+	}
+	if !HasRules(path) {
+		t.Error("--dev would ignore the file's rules")
+	}
+}
