@@ -144,7 +144,7 @@ var mutants = []mutant{
 	{"counts: a place expires late", "now.Sub(old.takenAt) >= p.Period", "now.Sub(old.takenAt) > p.Period", "a place is free again"},
 	{"counts: all places expire at midnight", "now.Sub(old.takenAt) >= p.Period", "now.Day() != old.takenAt.Day()", "a place is free again"},
 	{"counts: a repeated ID takes a second place", "old.id == p.ID &&", "false &&", "a repeated ID"},
-	{"counts: an ID keeps its place all day", "&& now.Sub(old.takenAt) < rules.SlotReuseWindow", "", "a repeated ID"},
+	{"counts: an ID keeps its place all day", "now.Sub(old.takenAt) < rules.SlotReuseWindow", "rules.SlotReuseWindow > 0", "a repeated ID"},
 	{"counts: a repeated ID keeps the old period", "slots[i].takenAt = now", "_ = i", "a repeated ID"},
 	{"counts: a smaller count forgets places", "] = slots", "] = slots[:min(p.Limit, len(slots))]", "a count obeys"},
 	{"counts: counts for another store ID", "case p.StoreID != storeID:", "case false:", "a refused call takes"},
