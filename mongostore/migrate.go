@@ -108,7 +108,7 @@ func (s *Store) raiseRetention(ctx context.Context) error {
 			return err
 		}
 		if wrote {
-			storekit.WarnRetentionRaised(ctx, s.options.Logger)
+			storekit.WarnRetentionRaised(ctx, s.options.Logger, "")
 			return nil
 		}
 	}

@@ -33,11 +33,12 @@ func StoreExists(ctx context.Context, location string) error {
 	}
 }
 
-// WarnRetentionRaised logs that a migration has replaced the former default of RetainOperations.
-func WarnRetentionRaised(ctx context.Context, log *slog.Logger) {
+// WarnRetentionRaised logs that a migration has replaced the former default of RetainOperations. flags selects
+// the store in the suggested command. It is empty for a database server, whose address can have a password.
+func WarnRetentionRaised(ctx context.Context, log *slog.Logger, flags string) {
 	log.WarnContext(ctx, "pawl: the store now keeps operations for ten years instead of 90 days, "+
 		"so that an old ID can't run again; if you rely on their deletion, stop all instances, and run "+
-		"pawl migrate --adopt-timings RetainOperations=2160h")
+		"pawl migrate --adopt-timings RetainOperations=2160h"+flags)
 }
 
 // WarnGrantCutoff logs a warning that, after a change of timings, the store rejects external grants issued before

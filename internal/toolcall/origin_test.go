@@ -24,11 +24,12 @@ func (w *fixture) wantToolCalls(want int) {
 
 func TestApprovalHoldsOnlyForItsOrigin(t *testing.T) { // [T6]
 	withFixture(t, func(w *fixture) {
+		w.options.Command = "`pawl approvals`"
 		w.restartIn("billing-1", "Asked with the test key.")
 		id := w.call("waiting", "write", writeA).id
 		w.restartIn("billing-1", "Asked with the live key.")
 		w.approve(id)
-		w.wantText(w.try("write", writeA).text, "not run here", id, "--name billing-1")
+		w.wantText(w.try("write", writeA).text, "not run here", id, "--name billing-1", "can revoke it")
 		w.wantToolCalls(0)
 
 		w.restartIn("billing-1", "") // as --name does
