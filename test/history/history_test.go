@@ -31,9 +31,10 @@ const smallHistory = rules.BacklogScanLimit + 1000
 // The databases run one after the other, because the count for SQLite includes everything that this process reads.
 func TestNoCostGrowsWithTheHistory(t *testing.T) {
 	needtest.SecondTier(t, needtest.Slow)
-	largeHistory := 2 * smallHistory
+	// Reads may grow a little, because a larger tree is deeper, and the first measurement has added recent requests.
+	largeHistory, allowedPercent := 2*smallHistory, int64(150)
 	if needtest.Long() {
-		largeHistory = 10 * smallHistory
+		largeHistory, allowedPercent = 10*smallHistory, 200
 	}
 	program := releasedtest.Build(t, releasedtest.Root(t))
 	for name, open := range map[string]func(*testing.T) database{
@@ -57,7 +58,7 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 			w.addHistory(smallHistory, largeHistory)
 			for i, large := range w.measure() {
 				t.Logf("%7d %7d  %s", small[i].read, large.read, large.call)
-				if large.read > small[i].read*3/2+w.noise { // a larger tree is deeper
+				if large.read > small[i].read*allowedPercent/100+w.noise {
 					t.Errorf("%s reads %d with %d actions, and %d with %d",
 						large.call, small[i].read, smallHistory, large.read, largeHistory)
 				}
