@@ -200,3 +200,15 @@ func TestRejectionIsNotFinalIfTheRequestCannotBeRead(t *testing.T) { // [A16, C1
 		t.Errorf("got %v, want ErrNotConfirmed because of the failed read", err)
 	}
 }
+
+func TestRejectionOfAGrantWithoutARequestIsFinal(t *testing.T) { // [A16]
+	w := newFixture(t)
+	s := w.serveApprovals(t, pawl.Handle(w))
+	grant, err := s.gate.Issue(t.Context(), pawl.Approval{ID: "direct", By: "bob", For: alice, Intent: otherKind{}})
+	noError(t, err)
+	c := open(t, s.server.URL, token, &client.Options{Passive: true}, pawl.Handle(w))
+	_, err = c.Execute(t.Context(), pawl.Request{Under: grant, Caller: alice, Intent: otherKind{}})
+	if !errors.Is(err, pawl.ErrRefused) || driver.ReasonOf(err) != rules.ReasonKind {
+		t.Errorf("got %v, want a final rejection of the kind", err)
+	}
+}

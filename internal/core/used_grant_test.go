@@ -128,3 +128,27 @@ func TestNoPurgeFreesASignedGrant(t *testing.T) {
 		}
 	})
 }
+
+// insertsNothing is a store whose admissions write nothing, as during a rule that is released right afterward.
+type insertsNothing struct {
+	driver.Store
+	rulesErr error
+}
+
+func (insertsNothing) Admit(context.Context, driver.NewOperation) (driver.Operation, bool, error) {
+	return driver.Operation{}, false, nil
+}
+
+func (s insertsNothing) Guarded(context.Context) ([]string, error) { return nil, s.rulesErr }
+
+func TestOnlyAKnownRuleRejectsAValidGrant(t *testing.T) { // [Q5]
+	for _, rulesErr := range []error{nil, driver.ErrUnavailable} {
+		scenario(t, func(w *fixture) {
+			r := w.issue(w.start(), "ticket-42")
+			p := w.startOn(&storeConn{Store: insertsNothing{Store: w.store, rulesErr: rulesErr}, fixture: w},
+				w.newHandler(nil))
+			_, err := p.Execute(w.Context(), r)
+			w.wantErr("the request", err, pawl.ErrNotConfirmed)
+		})
+	}
+}
