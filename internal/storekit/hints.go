@@ -49,7 +49,7 @@ type withoutMigrationKey struct{}
 
 // WithoutMigration returns a context in which Open fails instead of migrating a store, and Inspect reports the missing
 // migration as a problem. The previous release may still be using that store. Unlike the other hints, every store
-// must obey this one.
+// must apply this one.
 func WithoutMigration(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withoutMigrationKey{}, true)
 }
