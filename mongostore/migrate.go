@@ -17,13 +17,12 @@ import (
 const maxMigrationTime = 24 * time.Hour
 
 // migrationRecord is the document that records that a store has been migrated. The format can't, because version 1.11
-// sets it to 4 for a pause, and to 3 for a resume.
+// stored 4 for a pause, and 3 for a resume.
 type migrationRecord struct {
 	ID   string `bson:"_id"`
 	Seal seal   `bson:",inline"`
 
-	// RaisedRetention means that the default RetainOperations replaces the former default in the settings. The
-	// migration can't write it there, because a running instance of version 1.11 stops if the timings change.
+	// RaisedRetention means that the default RetainOperations replaces the former default in the settings.
 	RaisedRetention bool `bson:",omitempty"`
 }
 
@@ -48,9 +47,8 @@ func (r migrationRecord) apply(stored timings.Agreed) timings.Agreed {
 // another call can finish an interrupted migration.
 func (s *Store) migrate(ctx context.Context, isMigrated bool) error {
 	_, err := s.updateSettings(ctx, func(m *settings, _ time.Time) bool {
-		isCurrent := m.Format == format && m.Counting
+		isCurrent := m.Format == format
 		m.Format = format
-		m.Counting = true
 		return !isCurrent
 	})
 	if err != nil || isMigrated {

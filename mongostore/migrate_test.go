@@ -46,7 +46,7 @@ func testMigrationRunsOnlyIfAllowed(t *testing.T, uri string) { // [A18]
 	equal(t, "the format after Open", formatOf(t, running), format)
 	admit(t, running, keyedOp(running, "afterward"))
 
-	setFormat(t, running, 3) // as a resume by version 1.11 does
+	setFormat(t, running, 3) // as a resume by version 1.11 left it
 	must.Succeed(t, must.Value(Open(forbidden, uri, nil)).Close())
 	must.Succeed(t, running.Guard(t.Context(), []string{"payout"}))
 	must.Succeed(t, running.Pause(t.Context(), "payout", "incident"))

@@ -24,7 +24,7 @@ func newestFixture(t *testing.T) *fixture {
 	return newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 }
 
-// setFormat does to the format what a resume by version 1.11 does.
+// setFormat changes the format without stopping the running instances.
 func (p *fixture) setFormat(t *testing.T, format int) {
 	p.exec(t, "UPDATE @@.meta SET version = $1::integer, revision = revision + $1::integer - version", format)
 }
@@ -59,22 +59,16 @@ func TestMigration_RunsOnlyIfAllowedAndKeepsInstancesRunning(t *testing.T) { // 
 	mustAdmit(t, running, keyedOp(running))
 }
 
-func TestFormatSurvivesAResumeByThePreviousRelease(t *testing.T) { // [H3]
+func TestStoreOpensWithTheFormatThatAnOldResumeLeft(t *testing.T) { // [A18]
 	p := newestFixture(t)
-	options := &Options{Schema: p.schema}
-	s := p.open(t, Options{})
+	p.open(t, Options{})
 	p.setFormat(t, 3)
-	must.Succeed(t, must.Value(Open(storekit.WithoutMigration(t.Context()), p.dsn, options)).Close())
-	must.Succeed(t, s.Guard(t.Context(), []string{"payout"}))
-	p.wantFormat(t, "after a rule", 3)
-	must.Succeed(t, Migrate(t.Context(), p.dsn, options))
-	p.wantFormat(t, "after a migration", format)
-
-	p.setFormat(t, 3)
+	s := must.Value(Open(storekit.WithoutMigration(t.Context()), p.dsn, &Options{Schema: p.schema}))
+	defer s.Close()
 	must.Succeed(t, s.Pause(t.Context(), "payout", "incident"))
-	p.wantFormat(t, "during a pause", format)
-	must.Value(s.Resume(t.Context(), "payout"))
-	p.wantFormat(t, "after the resume", format)
+	if paused := must.Value(s.Paused(t.Context())); len(paused) != 1 {
+		t.Errorf("the paused kinds are %q", paused)
+	}
 }
 
 func TestLaterFormatStopsEveryInstance(t *testing.T) { // [Q6]

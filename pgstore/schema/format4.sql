@@ -7,8 +7,8 @@ IF NOT EXISTS (SELECT FROM pawl.meta WHERE version <= 4) OR to_regclass('pawl.no
     RETURN;
 END IF;
 
--- This row records that the one-time steps have run. The format can't, because version 1.11 sets it to 4 for a pause,
--- and to 3 for a resume. The row has no operation and is never due, so nothing sends or purges it.
+-- This row records that the one-time steps have run. The format can't, because version 1.11 stored 4 for a pause,
+-- and 3 for a resume. The row has no operation and is never due, so nothing sends or purges it.
 INSERT INTO pawl.notices (operation_id, event) VALUES ('00000000-0000-0000-0000-000000000000', 'migrated to 4')
     ON CONFLICT DO NOTHING;
 is_first := FOUND;

@@ -51,14 +51,14 @@ func statesOf(release releasedtest.Release) []storeState {
 		return []storeState{withoutRules}
 	case releasedtest.V02:
 		return []storeState{withRules}
-	case releasedtest.Previous:
+	case releasedtest.V111, releasedtest.Previous:
 		return []storeState{withoutRules, withQuotas, withPause}
 	}
 	return []storeState{withQuotas}
 }
 
 // TestMigrationKeepsEveryRow has a release of each layout write stores on SQLite, PostgreSQL, and MongoDB, and stop.
-// The previous release writes stores without a rule, with quotas, and with a pause. The working tree migrates them,
+// Those from 1.11 on write stores without a rule, with quotas, and with a pause. The working tree migrates them,
 // compares every row, and finishes their open work.
 //
 // Versions 0.4 and 1.0 run only with PAWL_LONG=1. PAWL_TEST_RELEASES can list other commits to use instead, from

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
 // testOwnFile runs the SQLite page's commands that take a store out of an application's file. The new file must keep
@@ -20,7 +21,7 @@ func (v versions) testOwnFile(t *testing.T) {
 		}
 	}
 	output(t, command(t, dir, "sqlite3", "app.db", "CREATE TABLE orders AS SELECT 17"))
-	output(t, command(t, dir, v.released, migrate...))
+	output(t, command(t, dir, v.released, releasedtest.CreateArgs(t, v.released, "--store", "sqlite:app.db")...))
 	output(t, command(t, dir, v.released, pay("app.db")...))
 
 	page := read(t, "../../docs/reference", "sqlite.md")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -29,11 +28,7 @@ func (v versions) testProviderFiles(t *testing.T) {
 			text := providerHost.ReplaceAllString(read(t, "", file), "${1}billing.example")
 			text = hostRewriter(t)(text)
 			compare(t, v.released, v.current, func(t *testing.T, binary string) apiSurface {
-				own := text
-				if binary == v.current && !strings.Contains(own, "\n  status:") { // the changelog's upgrade step
-					own = strings.Replace(own, "\nrecord:\n", "\nrecord:\n  status: none\n", 1)
-				}
-				return dryRun(t, binary, write(t, t.TempDir(), "provider.yaml", own))
+				return dryRun(t, binary, write(t, t.TempDir(), "provider.yaml", text))
 			})
 		})
 	}

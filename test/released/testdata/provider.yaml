@@ -17,5 +17,6 @@ lookup:
   record_at: found.credit
   absent: [404]
 record:
+  status: none
   result: id
   details: {account: account, amount: amount}

@@ -6,9 +6,7 @@ import type * as released from "./released/index.js";
 type Assignable<From extends To, To> = [From, To];
 
 type Details = { order: string };
-// A handler must have an outcome function and a schema.
-type Upgraded = released.RecordHandler<Details, string, number> & { details: released.Schema<Details> };
-type Handlers = [Upgraded, current.Handler<Details, string, number>];
+type Handlers = [released.Handler<Details, string, number>, current.Handler<Details, string, number>];
 type Actions = [released.Action<Details, number>, current.Action<Details, number>];
 type FoundOptions = [
   NonNullable<ConstructorParameters<typeof released.Found>[2]>,
@@ -29,7 +27,7 @@ export type Inputs = [
 
 // The type of action is compared only for a result that JSON preserves.
 declare const currentPawl: current.Pawl;
-declare const handler: Upgraded;
+declare const handler: Handlers[0];
 export const action: Actions[0] = currentPawl.action("refund.create", handler);
 
 export type Outputs = [
