@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
@@ -45,6 +46,7 @@ type provider struct {
 	disabled bool
 
 	needsSecretInBody bool   // the client is registered for client_secret_post
+	clientError       string // the error of a rejected client; the default is invalid_client
 	tokenError        string // why a valid code gets no token
 	redemptions       int
 }
@@ -128,7 +130,7 @@ func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 	p.redemptions++
 	if _, _, hasBasicAuth := r.BasicAuth(); hasBasicAuth && p.needsSecretInBody {
 		w.WriteHeader(http.StatusUnauthorized)
-		reply(w, claims{"error": "invalid_client"})
+		reply(w, claims{"error": cmp.Or(p.clientError, "invalid_client")})
 		return
 	}
 	params := p.codes[r.FormValue("code")]
