@@ -70,7 +70,7 @@ func (c *Console) authenticated(handle pageHandler, permission string) http.Hand
 		if err != nil {
 			return v.promptSignIn(err)
 		}
-		session, release := c.backend.BeginRequest(v.w, v.credential, v.signIn.Token, permission)
+		session, release := c.backend.BeginRequest(v.ctx, v.w, v.credential, v.signIn.Token, permission)
 		defer release()
 		if v.session = session; session == nil {
 			v.w.Header().Set("Retry-After", "1")

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/pawl-go/pawl/internal/access"
@@ -23,9 +24,9 @@ func (a *API) newSharedBackend() sharedBackend {
 
 // openSession implements access.ConsoleBackend.BeginRequest.
 func (a *API) openSession(
-	w http.ResponseWriter, c Credential, token, right string,
+	ctx context.Context, w http.ResponseWriter, c Credential, token, right string,
 ) (s *access.Session, release func()) {
-	return a.openSessionAs(w, c, accountOf(c, token), right)
+	return a.openSessionAs(ctx, w, c, accountOf(c, token), right)
 }
 
 // openSessionAs counts a request against acct's rate and concurrency limits, and returns a session that enforces c's
@@ -33,7 +34,7 @@ func (a *API) openSession(
 //
 // The route's permission (right) isn't checked here. It only selects the additional rate limit for revocations.
 func (a *API) openSessionAs(
-	w http.ResponseWriter, c Credential, acct account, right string,
+	ctx context.Context, w http.ResponseWriter, c Credential, acct account, right string,
 ) (s *access.Session, release func()) {
 	quota, ok := a.quotas.acquire(c, acct)
 	ok = takeToken(w, "requests", quota.requests) && ok
@@ -41,7 +42,7 @@ func (a *API) openSessionAs(
 		ok = takeToken(w, "revocations", quota.revocations) && ok
 	}
 	if ok {
-		s = a.gates.NewSession(c.toAccess())
+		s = a.gates.For(ctx).NewSession(c.toAccess())
 	}
 	return s, func() { a.quotas.release(quota) }
 }

@@ -4,17 +4,35 @@ import (
 	"context"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/display"
+	"github.com/pawl-go/pawl/cmd/pawl/internal/storeurl"
+	"github.com/pawl-go/pawl/driver"
 )
+
+// A CI job often gets a new disk. A SQLite store on that disk is empty in each job, and so protects nothing.
+
+func isInCI() bool {
+	inCI, _ := strconv.ParseBool(os.Getenv("CI")) // any other value is false
+	return inCI
+}
+
+// rejectNewStoreInCI returns ErrMisconfigured if a CI job is about to create a SQLite store.
+func rejectNewStoreInCI(ctx context.Context, store storeurl.Address) error {
+	if !isInCI() || store.Exists(ctx) {
+		return nil
+	}
+	return driver.Errorf(driver.ErrMisconfigured,
+		"CI is set, so Pawl creates no SQLite store: a new runner would start without it, and run everything again; "+
+			"use a server, or a PostgreSQL or MongoDB store, that all jobs share; "+
+			"only for a test, or once on a disk that lasts, set CI=false for this one command")
+}
 
 // warnOfEmptyStoreInCI warns if a CI job uses a SQLite store without operations. On a runner that keeps its disk, that
 // happens once. On one that doesn't, it happens in every job, and the store protects nothing.
 func (c *runCommand) warnOfEmptyStoreInCI(ctx context.Context, b backend) {
-	inCI, _ := strconv.ParseBool(os.Getenv("CI")) // any other value is false
-	if !inCI || !c.opensSQLite() {
+	if !isInCI() || !c.opensSQLite() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
@@ -34,17 +52,4 @@ func (c *runCommand) opensSQLite() bool {
 	}
 	store, err := c.address()
 	return err == nil && store.Path != ""
-}
-
-// warnOfUnexpandedKey warns if the key has a shell's substitution. Without a shell, as in systemd's ExecStart, such a
-// key never changes, so a scheduled job runs once, and then only reports that success.
-func (c *runCommand) warnOfUnexpandedKey() {
-	for _, start := range []string{"$(", "${", "`"} {
-		if strings.Contains(c.Key, start) {
-			surviveBrokenPipe() // a warning must not end the run
-			display.Warn("the key contains " + start + ", which no shell has expanded; if the key should change " +
-				"between runs, start pawl from a shell script, or the command runs only once")
-			return
-		}
-	}
 }

@@ -213,7 +213,6 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 
 	for _, breakConfig := range []func(){
 		func() { d.write("pawl.yaml", baseConfig+"  dave: {token_fil: x}") },
-		func() { d.write("pawl.yaml", strings.ReplaceAll(baseConfig, "tls_", "#tls_")) },
 		func() { d.write("pawl.yaml", baseConfig+"[") },
 		func() { d.write("pawl.yaml", baseConfig); d.write("tls.key", "") },
 	} {
@@ -223,6 +222,14 @@ func TestServe_ReloadReplacesTokensAndCertificates(t *testing.T) {
 		newClient.CloseIdleConnections()
 		want(newClient, "the-second-token-2", 200)
 	}
+	d.write("pawl.yaml", strings.ReplaceAll(baseConfig, "tls_", "#tls_"))
+	d.signal(syscall.SIGHUP)
+	if keys := fmt.Sprint(d.awaitLog("pawl: restart the server")["keys"]); keys != "[tls_certificate]" {
+		t.Errorf("without TLS, the server must be restarted for %s", keys)
+	}
+	newClient.CloseIdleConnections()
+	want(newClient, "the-second-token-2", 200)
+
 	d.writeCertificate()
 	d.write("pawl.yaml", strings.Replace(baseConfig, "2s", "0s", 1))
 	d.signal(syscall.SIGHUP)

@@ -10,12 +10,13 @@ import (
 
 // PublicMessage returns the error message that is safe to show to a client or an AI agent.
 //
-// An error about the request itself (an HTTP status below 500) or its handler keeps its message, as does an error from
-// [Unavailable]. An overload gets a fixed message. Any other error may come from the store and reveal hosts, files, or
-// settings, so PublicMessage returns generic advice for its class and sets hidden. The caller should then log the
-// original error.
+// An error about the request itself (an HTTP status below 500), its handler, or its kind keeps its message, as does an
+// error from [Unavailable]. An overload gets a fixed message. Any other error may come from the store and reveal hosts,
+// files, or settings, so PublicMessage returns generic advice for its class and sets hidden. The caller should then log
+// the original error.
 func PublicMessage(err error) (text string, hidden bool) {
-	if driver.HTTPStatus(err) < http.StatusInternalServerError || rules.IsFromHandler(err) {
+	if driver.HTTPStatus(err) < http.StatusInternalServerError || rules.IsFromHandler(err) ||
+		rules.IsKindUnavailable(err) {
 		return err.Error(), false
 	}
 	if public, ok := errors.AsType[publicUnavailableError](err); ok {

@@ -61,6 +61,7 @@ func TestOnePersonUnderSeveralNames(t *testing.T) { // [Q3]
 func TestAliasesAddedLaterMergeApprovals(t *testing.T) { // [Q3]
 	w := newMemFixture(t, approvals.Rule{Kind: "credit.create", People: 4})
 	w.ask("t-1", usd("900.00"))
+	w.setPeople(approvals.People{List: []approvals.Person{{Name: "alice"}, {Name: "alice@example.com"}}})
 	for _, name := range []string{"bob", "f3b1", "alice@example.com"} {
 		w.wantErr(name, w.approve(pawl.Caller{Principal: name}, "t-1"), nil)
 	}

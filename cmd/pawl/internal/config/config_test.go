@@ -51,6 +51,7 @@ func TestLoad_ReportsErrorsWithoutSecrets(t *testing.T) {
 		{"  b: {tenants: }", "line 6: tenants has no value"},
 		{"  b: {tenants: hunter2}", "line 6: tenants must be a list"},
 		{"  b: {tenants: []}", "line 6: tenants must be a list with an item"},
+		{"  b: {requests_per_second: 0}", "line 6: requests_per_second must be at least 1"},
 		{"  b: {requests_per_second: -1}", "line 6: requests_per_second must be a whole number"},
 		{"  b: &b {rights: *b}", "line 6: rights must be written out, without *b"},
 		{"  b: hunter2", "line 6: b must be a mapping"},

@@ -43,9 +43,9 @@ func TestReloadAllowsNoKindWhoseSettingsNeedARestart(t *testing.T) {
 		return must.Value(Load(write(t, validConfig+"strict_kinds: true\nkinds: "+kinds), nil))
 	}
 	next := load("{pay: {call_timeout: 5s}, mail: {}, refund: {provider_file: refund.yaml}}")
-	got := slices.Sorted(slices.Values(next.AllowedKindsAfterReload(load("{pay: {}}"))))
-	if !slices.Equal(got, []string{"mail", "pay"}) {
-		t.Errorf("the reload allows %q", got)
+	got := slices.Sorted(slices.Values(next.KindsThatNeedRestart(load("{pay: {}}"))))
+	if !slices.Equal(got, []string{"refund"}) {
+		t.Errorf("the kinds %q need a restart", got)
 	}
 }
 

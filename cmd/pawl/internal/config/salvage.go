@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"maps"
 	"os"
@@ -17,95 +16,101 @@ import (
 	"github.com/pawl-go/pawl/internal/secret"
 )
 
-// Salvage applies the access settings of a file that Load has rejected to c, the running configuration, and returns the
-// result. If a reload ignored an invalid file, a typo in one entry would preserve access that the operator had removed
-// in another.
-//
-// How much Salvage applies depends on the file:
-//   - If it is a YAML mapping, each credential, identity provider, console sign-in method, user, and role is decoded
-//     separately, and an invalid entry grants no access. A missing section counts as deleted, unless the file has an
-//     unknown top-level key, which might be that section misspelled.
-//   - If it can't be parsed as a mapping, Salvage removes only the entries whose names no longer appear in the text.
+// Salvage is like [Config.Restrict], for a file that Load has rejected. How much it can read depends on the file:
+//   - If it is a YAML mapping, each entry is decoded separately, and an invalid entry grants no access. A missing
+//     section counts as deleted, unless the file has an unknown top-level key, which might be that section misspelled.
+//   - If it can't be parsed as a mapping, Salvage removes only the entries and kinds whose names no longer appear in
+//     the text, and looks for the kinds of its rules.
 //   - If it is unreadable or empty, all access stays as it is.
 //
 // In the last two cases, the error describes the access that remains. The returned Config is always usable.
-//
-// Salvage applies a new tls_client_ca or people_domain and a shorter console lifetime, but never removes any of them,
-// because that would add access. All other settings keep their values from c.
 func (c Config) Salvage(path string) (Config, error) {
-	c.salvaged = true
 	data, err := secret.ReadText(path)
 	if len(bytes.TrimSpace(data)) == 0 {
-		return c, errors.New("nothing was read, so all access of the last configuration still works")
+		return c.Restrict(c), errors.New("nothing was read, so all access of the last configuration still works")
 	}
 	var document yaml.Node
 	if err != nil || yaml.Load(data, &document) != nil ||
 		len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+		rejected := c.withNamesIn(data)
 		if lines := clientCALine.FindAll(data, -1); lines != nil {
-			c.salvageClientCA(bytes.Join(lines, []byte("\n")), path)
+			rejected.salvageClientCA(bytes.Join(lines, []byte("\n")), path)
 		}
-		return c.withoutDeleted(data), errors.New(
+		return c.Restrict(rejected), errors.New(
 			"the credentials, identity providers, sign-in methods, roles, and people whose names are gone " +
 				"have lost their access, and tls_client_ca applies; " +
 				"all other access of the last configuration still works")
 	}
-	if hasKey(entriesOf(document.Content[0]), "tls_client_ca") {
-		c.salvageClientCA(data, path)
-	}
 	sections := entriesOf(document.Content[0])
-	next := Config{
-		Credentials: decodeValidEntries(sections["credentials"],
-			func(who Credential) bool { return who.validate() == nil }),
-		IdentityProviders: decodeValidEntries(sections["identity_providers"],
-			func(IdentityProvider) bool { return true }),
-		Roles:   decodeValidEntries(sections["roles"], func([]string) bool { return true }),
-		People:  c.salvagePeople(sections["people"]),
-		Console: salvageConsole(sections["console"]),
+	rejected := c.withSections(sections, filepath.Dir(path))
+	if hasKey(sections, "tls_client_ca") {
+		rejected.salvageClientCA(data, path)
 	}
-	next.resolvePaths(filepath.Dir(path))
+	return c.Restrict(rejected), nil
+}
+
+// withSections returns c with the access settings and the kinds from the sections of an invalid file in dir. Its rules
+// have only their kinds.
+func (c Config) withSections(sections map[string]*yaml.Node, dir string) Config {
+	read := Config{
+		Credentials:       decodeEntries[Credential](sections["credentials"]),
+		IdentityProviders: decodeEntries[IdentityProvider](sections["identity_providers"]),
+		Console:           salvageConsole(sections["console"]),
+	}
+	read.resolvePaths(dir)
 	mistyped := hasUnknownKey(sections)
 	applies := func(key string) bool { return sections[key] != nil || !mistyped }
 	if applies("credentials") {
-		c.Credentials = next.Credentials
+		c.Credentials = read.Credentials
 	}
 	if applies("identity_providers") {
-		c.IdentityProviders = next.IdentityProviders
-	}
-	if applies("people") {
-		c.People = next.People
-	}
-	domain, _ := decodeNode[string](sections["people_domain"])
-	if _, err := (Config{PeopleDomain: domain}).UserDirectory(); err == nil && os.Getenv("PAWL_PEOPLE_DOMAIN") == "" {
-		c.PeopleDomain = cmp.Or(domain, c.PeopleDomain)
-	}
-	if applies("roles") {
-		c.Roles = next.Roles
+		c.IdentityProviders = read.IdentityProviders
 	}
 	if applies("console") {
-		c.Console.Tokens = next.Console.Tokens
-		c.Console.OpenID = next.Console.OpenID
-		c.Console.Proxy = next.Console.Proxy
+		c.Console = read.Console
 	}
-	if lifetime := next.Console.Lifetime; lifetime >= time.Minute {
-		c.Console.Lifetime = min(lifetime, cmp.Or(c.Console.Lifetime, defaultConsoleLifetime))
+	if applies("people") {
+		c.People = decodeEntries[Person](sections["people"])
 	}
-	if _, known := c.IdentityProviders[c.Console.OpenID.Issuer]; !known {
-		c.Console.OpenID = OpenID{}
+	if applies("roles") {
+		c.Roles = decodeEntries[[]string](sections["roles"])
 	}
-	if _, err := c.UserDirectory(); err != nil { // salvagePeople returns a valid list, so the error is in the roles
-		c.Roles = nil
+	if applies("kinds") {
+		c.Kinds = decodeEntries[Kind](sections["kinds"])
 	}
-	return c, nil
+	if applies("approvals") {
+		c.Approvals = rulesIn(sections["approvals"])
+	}
+	if isStrict, ok := decodeNode[bool](sections["strict_kinds"]); ok {
+		c.StrictKinds = &isStrict
+	}
+	return c
 }
 
-const (
-	defaultConsoleLifetime = 12 * time.Hour // as in console.Options
+// rulesIn returns a rule for each key "kind" at any depth, because a wrong indentation can move a rule's keys.
+func rulesIn(n *yaml.Node) (found []Rule) {
+	if n == nil {
+		return nil
+	}
+	for i, child := range n.Content {
+		isKind := n.Kind == yaml.MappingNode && i%2 == 1 && n.Content[i-1].Value == "kind"
+		if isKind && child.Kind == yaml.ScalarNode {
+			found = append(found, Rule{Kind: child.Value})
+		}
+		found = append(found, rulesIn(child)...)
+	}
+	return found
+}
 
-	// InvalidPath replaces a path that Salvage can't decode. No file has this name, so it grants no access.
-	InvalidPath = "\x00"
+// InvalidPath replaces a path that Salvage can't decode. No file has this name, so it grants no access.
+const InvalidPath = "\x00"
+
+var (
+	clientCALine = regexp.MustCompile(`(?m)^tls_client_ca *:.*`)
+	// rulesSection ends before the next line that starts with a top-level key.
+	rulesSection = regexp.MustCompile(`(?m)^approvals *:.*(\n(\W.*)?$)*`)
+	kindOfRule   = regexp.MustCompile(`\bkind["']?\s*:\s*["']?([^\s"',{}\[\]]+)`)
 )
-
-var clientCALine = regexp.MustCompile(`(?m)^tls_client_ca *:.*`)
 
 // salvageClientCA applies tls_client_ca from text, which is a part of the file at path.
 func (c *Config) salvageClientCA(text []byte, path string) {
@@ -128,13 +133,17 @@ func (c *Config) salvageClientCA(text []byte, path string) {
 	}
 }
 
-// Salvaged reports whether c comes from Salvage, and so may lack entries that its file was meant to have.
-func (c Config) Salvaged() bool { return c.salvaged }
-
-// withoutDeleted returns c without the entries whose names don't appear as keys in text. An entry that is commented out
-// counts as deleted.
-func (c Config) withoutDeleted(text []byte) Config {
+// withNamesIn returns c without the entries whose names don't appear as keys in text, which is invalid YAML. An entry
+// that is commented out counts as deleted. The rules are those in text, and have only their kinds.
+func (c Config) withNamesIn(text []byte) Config {
 	text = yamlComment.ReplaceAll(text, nil)
+	c.Kinds = keepMentioned(c.Kinds, text)
+	c.Approvals = nil
+	for _, section := range rulesSection.FindAll(text, -1) {
+		for _, match := range kindOfRule.FindAllSubmatch(section, -1) {
+			c.Approvals = append(c.Approvals, Rule{Kind: string(match[1])})
+		}
+	}
 	c.Credentials = keepMentioned(c.Credentials, text)
 	c.IdentityProviders = keepMentioned(c.IdentityProviders, text)
 	c.People = keepMentioned(c.People, text)
@@ -161,58 +170,21 @@ func hasKeyIn(text []byte, pattern string) bool {
 	return err == nil && key.Match(text)
 }
 
-// salvagePeople decodes the people section. A user whose entry is invalid keeps their previous entry, but loses its
-// roles and its additional tenants. Dropping the entry would also drop the aliases, and the user could then approve a
-// request twice under different names.
-func (c Config) salvagePeople(section *yaml.Node) map[string]Person {
-	people := decodeValidEntries(section, func(Person) bool { return true })
-	keepOnlyIdentity := func(name string) {
-		delete(people, name)
-		if last, listed := c.People[name]; listed {
-			last.Roles = nil
-			last.AnswersFor = nil
-			people[name] = last
-		}
-	}
-	for name := range entriesOf(section) {
-		if _, read := people[name]; !read {
-			keepOnlyIdentity(name)
-		}
-	}
-	if _, err := (Config{People: people}).UserDirectory(); err == nil {
-		return people
-	}
-	// The list as a whole is invalid, for example because two users share a name. The previous list was valid, so the
-	// cause must be a new or changed entry.
-	for name := range entriesOf(section) {
-		if !reflect.DeepEqual(people[name], c.People[name]) || !hasKey(c.People, name) {
-			keepOnlyIdentity(name)
-		}
-	}
-	return people
-}
-
 // salvageConsole returns the sign-in settings in the console section that can be decoded.
 func salvageConsole(section *yaml.Node) (c Console) {
 	entries := entriesOf(section)
 	c.Tokens, _ = decodeNode[bool](entries["tokens"])
 	c.Lifetime, _ = decodeNode[time.Duration](entries["lifetime"])
-	if o, _ := decodeNode[OpenID](entries["openid"]); o.ClientID != "" {
-		c.OpenID = o
-	}
-	if p, _ := decodeNode[Proxy](entries["proxy"]); p.UserHeader != "" {
-		c.Proxy = p
-	}
+	c.OpenID, _ = decodeNode[OpenID](entries["openid"])
+	c.Proxy, _ = decodeNode[Proxy](entries["proxy"])
 	return c
 }
 
-// decodeValidEntries returns the entries of a mapping that can be decoded and that valid accepts.
-func decodeValidEntries[T any](section *yaml.Node, valid func(T) bool) map[string]T {
+// decodeEntries returns the entries of a mapping. An invalid entry has the zero value, which grants nothing.
+func decodeEntries[T any](section *yaml.Node) map[string]T {
 	found := map[string]T{}
 	for name, node := range entriesOf(section) {
-		if value, ok := decodeNode[T](node); ok && valid(value) {
-			found[name] = value
-		}
+		found[name], _ = decodeNode[T](node)
 	}
 	return found
 }

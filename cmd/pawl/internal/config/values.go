@@ -45,19 +45,14 @@ func checkEmptyValue(n *yaml.Node, field reflect.StructField) (problems []string
 }
 
 // normalizeNumber strips leading zeros from an unquoted number in n. It warns if the number might not mean what its
-// author intended, such as 1.000 or a rate limit of 0.
+// author intended, such as 1.000.
 func (c *Config) normalizeNumber(n *yaml.Node, name string) {
 	written := n.Value
 	if leadingZeros.MatchString(written) && n.Style == 0 { // the library would read it as octal
 		n.Value, n.Tag = leadingZeros.ReplaceAllString(written, "$1"), "!!int"
 	}
 	var number uint
-	switch err := n.Load(&number); {
-	case err != nil:
-	case number == 0 && name == "requests_per_second":
-		c.warnings = append(c.warnings,
-			linePrefix(n.Line)+name+" is 0, which means the default of 1000; to block a credential, delete it")
-	case fmt.Sprint(number) != written:
+	if err := n.Load(&number); err == nil && fmt.Sprint(number) != written {
 		c.warnings = append(c.warnings, fmt.Sprintf(
 			"%s%s is %s, which Pawl reads as %d; write only digits, without a leading zero",
 			linePrefix(n.Line), name, written, number))

@@ -88,7 +88,6 @@ func TestAmbiguousNumbersCauseWarnings(t *testing.T) {
 		rate    uint
 		warning string
 	}{
-		{"0", 0, "the default of 1000"},
 		{"0250", 250, "reads as 250"},
 		{"089", 89, "reads as 89"},
 		{"1.000", 1, "reads as 1;"},

@@ -91,7 +91,7 @@ func TestEachIncidentIsNoticed(t *testing.T) {
 			series := map[string][]string{}
 			synctest.Test(t, func(t *testing.T) {
 				p := &process{startConfig: c}
-				must.Succeed(t, p.applyConfig(t.Context(), c))
+				must.Succeed(t, p.loadFirstSnapshot(t.Context()))
 				store := &incidentStore{Store: must.Value(memstore.New(nil)), incident: in}
 				if in.isPaused { // a kind without actions, so that only the store shows the pause
 					must.Succeed(t, store.Pause(t.Context(), "payout", "incident 42"))

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
@@ -41,12 +40,7 @@ func (d *deployment) failReload(p *process, edit func(text string) string) {
 	if text == "" {
 		must.Succeed(d, os.Remove(path))
 	}
-	next, loadErr := config.Load(path, nil)
-	if loadErr != nil {
-		next, _ = p.latestConfig.Salvage(path) // the error only describes the result
-	}
-	err = p.reload(d.Context(), next)
-	if err == nil && loadErr == nil {
+	if d.hangUp(p) == nil {
 		d.Fatal("the reload succeeded")
 	}
 	d.write("pawl.yaml", string(before))
@@ -74,9 +68,9 @@ func TestFailedReloadKeepsAliases(t *testing.T) { // [Q3]
 				}
 				d.failReload(p, edit)
 				d.failReload(p, edit)
-				before := p.auth.Load().approvers
-				_ = p.reload(t.Context(), p.latestConfig) // the periodic reload fails again if a token file is missing
-				if !p.auth.Load().approvers.equal(before) {
+				before := p.current().auth.approvers
+				p.rereadFiles(t.Context())
+				if !p.current().auth.approvers.equal(before) {
 					t.Error("the periodic reload changed the approvers")
 				}
 				if status := approveTwice("t-1"); status != "waiting" {
@@ -151,7 +145,7 @@ func TestUnlistedApprovers(t *testing.T) { // [Q3]
 		check("in a check", err, report.Warnings)
 		d.withServer(appCredential, func(p *process) {
 			err := p.reload(t.Context(), d.load(configuration))
-			check("after a reload", err, p.warnings)
+			check("after a reload", err, p.warnings.list())
 			if (err != nil) != (want == signIn) {
 				t.Errorf("%s\nthe reload returns %v", configuration, err)
 			}

@@ -85,7 +85,7 @@ func TestServe_RereadsRotatedTokenFile(t *testing.T) {
 			d.write("carol.token", "the-second-token-2")
 			time.Sleep(time.Minute)
 			synctest.Wait()
-			if _, err := p.auth.Load().authenticate(t.Context(), "the-second-token-2"); err != nil {
+			if _, err := p.current().auth.authenticate(t.Context(), "the-second-token-2"); err != nil {
 				t.Error(err)
 			}
 		})

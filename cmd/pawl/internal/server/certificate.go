@@ -21,8 +21,7 @@ import (
 // is rejected.
 func loadTLSConfig(c config.Config, last *authState, warn func(...string)) (*tls.Config, error) {
 	if last != nil && (last.tls == nil) != (c.TLSCertificate == "") {
-		return last.tls, driver.Errorf(driver.ErrMisconfigured,
-			"tls_certificate was added or deleted; restart the server for that")
+		return last.tls, nil // turning TLS on or off needs a restart
 	}
 	if c.TLSCertificate == "" {
 		return nil, nil

@@ -124,10 +124,10 @@ func TestConsole_ReloadRemovesOnlyAffectedSignIn(t *testing.T) {
 				if c.file != "" {
 					d.write(c.file, c.content)
 				}
-				next := *p.auth.Load()
+				next := *p.current().auth
 				var err error
 				next.console, err = loadConsoleAuth(d.load(c.lines), &next, func(...string) {})
-				p.auth.Store(&next)
+				p.publish(snapshot{config: p.startConfig, auth: &next})
 				if got := offeredSignIns(p.handler); got != c.want || (err != nil) != c.fails {
 					t.Errorf("got %q and the error %v", got, err)
 				}

@@ -44,7 +44,7 @@ func (p *process) monitoringHandler() http.Handler {
 	// This listener has no TLS, so its probes wouldn't notice that handshakes fail. A probe of the API's address
 	// notices in its own handshake.
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		if problem := p.auth.Load().certificateProblem(); problem != "" {
+		if problem := p.current().auth.certificateProblem(); problem != "" {
 			service.Answer(w, pawl.Operation{}, api.Unavailable(problem))
 			return
 		}
@@ -63,7 +63,7 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 			prometheus.GaugeValue, float64(value))
 	}
 	var failed int64
-	if p.reloadFailed.Load() {
+	if p.reloadFailed.Load() || p.current().err() != nil { // the store can delay the result of a reload
 		failed = 1
 	}
 	send("pawl_config_reload_failed",
@@ -74,7 +74,7 @@ func (p *process) Collect(metrics chan<- prometheus.Metric) {
 			"Always 1. The fingerprint covers the approval rules, the listed users, and the eligible approvers.",
 			prometheus.Labels{"realm": p.realm, "fingerprint": survey.Fingerprint}, 1)
 	}
-	a := p.auth.Load()
+	a := p.current().auth
 	if a.tls != nil {
 		send("pawl_certificate_expiry_timestamp_seconds", "When the server's certificate expires.",
 			nil, a.tls.Certificates[0].Leaf.NotAfter.Unix())

@@ -27,13 +27,13 @@ func (p *process) warnOfOpenRequests(ctx context.Context) {
 	s := p.newSurveyor()
 	pathsByRule := map[string][]approvalPath{}
 	var unapprovable, lostAccess []string
-	truncated, err := p.desk().ForEachOpen(ctx, func(known driver.Known, approvals []driver.RequestEntry) {
+	truncated, err := s.desk.ForEachOpen(ctx, func(known driver.Known, approvals []driver.RequestEntry) {
 		if obstacle := s.findObstacle(known, pathsByRule); obstacle != "" {
 			unapprovable = append(unapprovable, fmt.Sprintf("no one can approve a pending request here, because %s; "+
 				"restore its approvers, let it expire, or end it with: %s", obstacle, revokeCommand(known.Request)))
 		}
 		for _, approval := range approvals {
-			if loss := p.describeLostAccess(s, known.Request, approval, pathsByRule); loss != "" {
+			if loss := s.describeLostAccess(known.Request, approval, pathsByRule); loss != "" {
 				lostAccess = append(lostAccess, lostAccessWarning(known.Request, approval, loss))
 			}
 		}
@@ -41,7 +41,7 @@ func (p *process) warnOfOpenRequests(ctx context.Context) {
 	p.warnWithLimit(unapprovable, "pending requests can't be approved here")
 	p.warnWithLimit(lostAccess, "approvals came from users who have lost access")
 	switch {
-	case ctx.Err() != nil: // the server is stopping
+	case ctx.Err() != nil: // the server is stopping, or has another reload
 	case err != nil:
 		p.warn("pending requests can't be checked against the configuration: " + err.Error())
 	case truncated:
@@ -92,12 +92,12 @@ func (s surveyor) cachedPaths(r desk.ResolvedRule, pathsByRule map[string][]appr
 
 // describeLostAccess returns why this configuration wouldn't accept a stored approval, as the end of a sentence about
 // it, or "".
-func (p *process) describeLostAccess(
-	s surveyor, req *driver.Request, approval driver.RequestEntry, pathsByRule map[string][]approvalPath,
+func (s surveyor) describeLostAccess(
+	req *driver.Request, approval driver.RequestEntry, pathsByRule map[string][]approvalPath,
 ) string {
 	listed := s.desk.People().Find(desk.AuthorOf(req, approval))
 	switch {
-	case p.lacksCredential(approval):
+	case s.lacksCredential(approval):
 		return fmt.Sprintf(" with the credential %q, which this configuration no longer has for that user",
 			approval.Credential)
 	case approval.Person != "" && listed == nil && !s.desk.People().HasName(approval.Person):
@@ -121,11 +121,11 @@ func (p *process) describeLostAccess(
 }
 
 // lacksCredential reports whether an approval came from a named credential that is gone, or has another holder now.
-func (p *process) lacksCredential(approval driver.RequestEntry) bool {
+func (s surveyor) lacksCredential(approval driver.RequestEntry) bool {
 	if slices.Contains([]string{"", access.UnnamedCredential, browserCredential}, approval.Credential) {
 		return false // direct access, a sign-in, or the local console
 	}
-	c, found := p.latestConfig.Credentials[approval.Credential]
+	c, found := s.config.Credentials[approval.Credential]
 	return !found || c.Principal != approval.Holder
 }
 

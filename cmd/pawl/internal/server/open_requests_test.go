@@ -44,7 +44,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		must.Succeed(d, withMemoryStore(func(store driver.Store) error {
 			start := func(lines string, do func(*process)) {
 				p := &process{startConfig: d.load(appCredential + lines)}
-				must.Succeed(d, p.applyConfig(t.Context(), p.startConfig))
+				must.Succeed(d, p.loadFirstSnapshot(t.Context()))
 				must.Succeed(d, p.assemble(t.Context(), store, func() error { do(p); return nil }))
 			}
 			start(bob+dana+c.rule, func(p *process) {
@@ -73,7 +73,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 		}
 		must.Succeed(d,
 			p.reload(t.Context(), d.load(appCredential+d.token("eve", "rights: [approve], principal: eve")+oneLead)))
-		all := strings.Join(p.warnings, "\n")
+		all := strings.Join(p.warnings.list(), "\n")
 		if strings.Count(all, "pawl revoke") != maxRequestWarnings || !strings.Contains(all, "2 more pending") {
 			t.Errorf("after a reload, the warnings are:\n%s", all)
 		}
@@ -81,7 +81,7 @@ func TestOpenRequestsAreCheckedAgainstNewConfiguration(t *testing.T) {
 }
 
 func requestWarnings(p *process) string {
-	found := regexp.MustCompile(`.*pawl (revoke|void).*`).FindAllString(strings.Join(p.warnings, "\n"), -1)
+	found := regexp.MustCompile(`.*pawl (revoke|void).*`).FindAllString(strings.Join(p.warnings.list(), "\n"), -1)
 	return strings.Join(found, "\n")
 }
 

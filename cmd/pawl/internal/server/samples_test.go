@@ -84,15 +84,15 @@ func TestSampleConfigurationsHaveNoWarning(t *testing.T) {
 		c, err := config.Load(filepath.Join(d.dir, "pawl.yaml"), nil)
 		p := &process{startConfig: d.withoutFiles(c), checkOnly: true}
 		if err == nil {
-			err = p.applyConfig(t.Context(), p.startConfig)
+			err = p.loadFirstSnapshot(t.Context())
 		}
 		if err == nil {
 			err = withMemoryStore(func(s driver.Store) error {
 				return p.assemble(t.Context(), s, func() error { return nil })
 			})
 		}
-		if err != nil || p.warnings != nil {
-			t.Errorf("a configuration in %s has the error %v and the warnings %q", path, err, p.warnings)
+		if err != nil || p.warnings.list() != nil {
+			t.Errorf("a configuration in %s has the error %v and the warnings %q", path, err, p.warnings.list())
 		}
 	}
 }
@@ -103,11 +103,11 @@ func TestThisStoreRequiresAGrant(t *testing.T) {
 		"  approvals: {token_file: bob.token, principal: bob, rights: [issue]}\n"
 	d.createStore()
 	_, err := Check(t.Context(), d.load(strings.Replace(credentials, ", issuers: [this-store]", "", 1)))
-	if err == nil || !strings.Contains(err.Error(), `add issuers: ["shop"]`) {
+	if err == nil || !strings.Contains(err.Error(), `add issuers: ["this-store"]`) {
 		t.Errorf("without issuers, the error is %v", err)
 	}
 	p := &process{startConfig: d.load(credentials)}
-	must.Succeed(t, p.applyConfig(t.Context(), p.startConfig))
+	must.Succeed(t, p.loadFirstSnapshot(t.Context()))
 	store := must.Value(p.startConfig.StoreAddress(p.warn))
 	must.Succeed(t, store.With(t.Context(), func(s driver.Store) error {
 		return p.assemble(t.Context(), s, func() error {

@@ -84,11 +84,11 @@ func TestSurveyListsEligibleApprovers(t *testing.T) {
 			if got := strings.Join(answerers, "; "); !regexp.MustCompile(want).MatchString(got) {
 				t.Errorf("%s: got %s, want %s", name, got, c.want)
 			}
-			warned := slices.ContainsFunc(p.warnings, func(w string) bool {
+			warned := slices.ContainsFunc(p.warnings.list(), func(w string) bool {
 				return strings.Contains(w, "can never be met") && strings.Contains(w, c.warning)
 			})
 			if warned != (c.warning != "") || warned == rule.CanBeMet {
-				t.Errorf("%s: CanBeMet is %v, and the warnings are %q", name, rule.CanBeMet, p.warnings)
+				t.Errorf("%s: CanBeMet is %v, and the warnings are %q", name, rule.CanBeMet, p.warnings.list())
 			}
 		})
 	}
@@ -110,7 +110,7 @@ func TestSurveyWarnsIfNobodyIsLeftForTheSecondStep(t *testing.T) {
 		finance:                             `no one has the role "lead"`,
 	} {
 		d.withServer(users+"approvals: [{kind: pay, role: lead, then_role: finance}]", func(p *process) {
-			got := strings.Join(p.warnings, "\n")
+			got := strings.Join(p.warnings.list(), "\n")
 			if !strings.Contains(got, want) || want == "" && strings.Contains(got, "the rule") {
 				t.Errorf("with\n%sgot the warnings %q, want %q", users, got, want)
 			}

@@ -44,7 +44,7 @@ func (m team) config(edits ...string) config.Config {
 
 func (m team) start(store driver.Store, c config.Config, do func(*process)) {
 	p := &process{startConfig: c}
-	must.Succeed(m, p.applyConfig(m.Context(), c))
+	must.Succeed(m, p.loadFirstSnapshot(m.Context()))
 	must.Succeed(m, p.assemble(m.Context(), store, func() error { do(p); return nil }))
 }
 
@@ -257,8 +257,8 @@ func TestEntryWithoutAddressGetsAWarning(t *testing.T) {
 func TestSurveyAssumesThatSignInsHaveAddresses(t *testing.T) {
 	m := newTeam(t)
 	m.serve(m.config("role: lead,", "people: 5,", ", roles: [lead]", ""), func(p *process) {
-		if !p.latestSurvey.Load().Rules[0].CanBeMet || p.warnings != nil {
-			t.Errorf("the members of a group can't meet the rule, or the server warns: %q", p.warnings)
+		if !p.latestSurvey.Load().Rules[0].CanBeMet || p.warnings.list() != nil {
+			t.Errorf("the members of a group can't meet the rule, or the server warns: %q", p.warnings.list())
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 
 // needsListedApprovers reports whether only the people list can link an approver to a requester.
 func (p *process) needsListedApprovers() bool {
-	return p.latestConfig.HasApplications() && p.desk().People().Domain() == ""
+	return p.current().config.HasApplications() && p.desk().People().Domain() == ""
 }
 
 // requesterSuffices reports whether the requester's own approval would be enough for a rule anyway.
@@ -26,7 +26,7 @@ func requesterSuffices(onlyAsker, selfApproval bool, people int) bool {
 // checkSignIns returns ErrMisconfigured if a user who signs in could approve under a second name. The server waits for
 // it before it listens, so it doesn't compute the whole survey.
 func (p *process) checkSignIns() error {
-	return errors.Join(p.latestConfig.CheckSignIns(), p.checkUnlistedSignIns())
+	return errors.Join(p.current().config.CheckSignIns(), p.checkUnlistedSignIns())
 }
 
 func (p *process) checkUnlistedSignIns() error {
