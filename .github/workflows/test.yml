@@ -33,7 +33,7 @@ jobs:
         shell: zsh -e {0}
         run: |
           for attempt in 1 2; do
-            go run ./cmd/pawl run --dev --kind deploy --key release-1.4 --details '{"to": "staging"}' --for ci -- echo deploying
+            CI=false go run ./cmd/pawl run --dev --kind deploy --key release-1.4 --details '{"to": "staging"}' --for ci -- echo deploying
           done > "$RUNNER_TEMP/output"
           test "$(cat "$RUNNER_TEMP/output")" = deploying
 

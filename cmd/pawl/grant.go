@@ -39,6 +39,9 @@ type grantView struct {
 
 // Run issues a grant and prints it. It is idempotent: running the same command again prints the same grant.
 func (c *issueCommand) Run(ctx context.Context) error {
+	if err := checkExpanded(c.ID); err != nil {
+		return err
+	}
 	intent, err := pawl.NewIntent(c.Kind, []byte(c.Details))
 	approval, approvalErr := api.ApprovalOf(pawl.Approval{
 		ID: c.ID, By: c.By, Intent: intent, Lifetime: c.Lifetime,
