@@ -11,11 +11,11 @@ import (
 // snapshot, which belongs to the credentials that authenticate it [Q23].
 
 // Snapshot returns a copy of g that keeps the current kinds, approval rules, and users. g must have an approvals API.
-// For isStale, see [desk.Desk.Snapshot].
-func (g Gates) Snapshot(isStale func(desk.Approval) bool) *Gates {
+// For reloads, see [desk.Desk.Snapshot].
+func (g Gates) Snapshot(reloads desk.Reloads) *Gates {
 	g.gate = g.gate.Snapshot()
 	g.taskGate = g.taskGate.Snapshot()
-	g.desk = g.desk.Snapshot(isStale)
+	g.desk = g.desk.Snapshot(reloads)
 	return &g
 }
 

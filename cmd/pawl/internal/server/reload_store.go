@@ -125,12 +125,6 @@ func (p *process) confirmRules(ctx context.Context) error {
 	return p.warnOfKindsWithoutRules(ctx)
 }
 
-// replacedApprovers records who could approve before a reload, and when that reload happened.
-type replacedApprovers struct {
-	approvers approvers
-	at        time.Time
-}
-
 // invalidateStaleApprovals invalidates each approval on a pending request that a replaced configuration allowed but the
 // current one doesn't [Q11]. A request that is already fully approved is only logged, because stopping it requires
 // revoking its grant or resolving its operation.
@@ -150,11 +144,7 @@ func (p *process) invalidateStaleApprovals(ctx context.Context) error {
 	}
 	by := desk.User{Caller: driver.Caller{Principal: "Pawl"}}
 	reviews, err := p.desk().VoidIf(ctx, by, "the configuration has taken that access away",
-		func(approval desk.Approval) bool {
-			return slices.ContainsFunc(replaced, func(r replacedApprovers) bool {
-				return r.approvers.losesEligibility(current.auth.approvers, approval)
-			})
-		})
+		recentReloads{replaced: replaced, current: current.auth.approvers}.mustInvalidate)
 	for _, r := range reviews {
 		if r.Status != rules.RequestWaiting {
 			slog.Warn("pawl: a user who lost access has approved an action that is still open",
@@ -170,7 +160,7 @@ func (p *process) invalidateStaleApprovals(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A decision can still be written for RequestTimeout after its token was accepted.
-	p.replaced = slices.DeleteFunc(p.replaced, func(r replacedApprovers) bool {
+	p.replaced = slices.DeleteFunc(p.replaced, func(r *replacedApprovers) bool {
 		return scanStart.Sub(r.at) > api.RequestTimeout
 	})
 	p.publish(*p.current())

@@ -20,6 +20,8 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/sqlitestore"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // reload does what SIGHUP does for a file that loads as c, and returns the error that the server would log.
@@ -128,7 +130,8 @@ func TestFirstRuleSuspendsItsKindUntilTheStoreHasIt(t *testing.T) { // [Q5, Q23]
 			d.wantStatus(p, "new", "pay", http.StatusServiceUnavailable)
 			d.wantStatus(p, "earlier", "pay", http.StatusConflict)
 			d.wantStatus(p, "new mail", "mail", http.StatusCreated)
-			if w := post(p, appsToken, "/v1/approvals", requestJSON, "t-1", ""); w.Code != http.StatusServiceUnavailable {
+			w := post(p, appsToken, "/v1/approvals", requestJSON, "t-1", "")
+			if w.Code != http.StatusServiceUnavailable {
 				t.Errorf("a request gets %d %s", w.Code, w.Body)
 			}
 			if !p.reloadFailed.Load() {
@@ -194,10 +197,48 @@ func TestRemovedAndAddedApproversDoNotCountTogether(t *testing.T) { // [Q11, Q23
 		if p.reload(t.Context(), d.load(appCredential+approver("dana")+twoApprovers)) == nil {
 			t.Fatal("the reload has invalidated the approval")
 		}
-		if r := approve(p, tokenOf("dana"), "t-1"); r.Status != "waiting" || !slices.Equal(r.Approved, []string{"dana"}) {
+		r := approve(p, tokenOf("dana"), "t-1")
+		if r.Status != "waiting" || !slices.Equal(r.Approved, []string{"dana"}) {
 			t.Errorf("the request is %q, and approved by %q", r.Status, r.Approved)
 		}
 	})
+}
+
+func TestNewApprovalCountsAfterARoleMovesToAGroup(t *testing.T) { // [Q11]
+	d := deployBob(t)
+	token := d.identityProvider()(claims{"sub": "u-1", "email": "bob@example.com", "groups": []string{"leads"}})
+	const rest = "approvals: [{kind: pay, role: lead}]\n" +
+		"identity_providers: {login: {audience: pawl, keys: keys.json, scopes: groups, principal: email, " +
+		"rights: {leads: [approve]}}}\n"
+	listed := d.load(appCredential + rest + "people: {bob@example.com: {roles: [lead]}}")
+	d.withFaultyStore(listed, func(p *process, _ *faultyStore) {
+		must.Succeed(t, p.reload(t.Context(), d.load(appCredential+rest+"roles: {lead: [leads]}")))
+		post(p, appsToken, "/v1/approvals", requestJSON, "t-1", "")
+		if r := approve(p, token, "t-1"); r.Status != "approved" {
+			t.Errorf("the request is %q", r.Status)
+		}
+	})
+}
+
+func TestCheckFileUsesTheStoresTimings(t *testing.T) {
+	d := deployBob(t)
+	c := d.load(appCredential + "approvals: [{kind: pay, answer_within: 96h}]")
+	if _, err := CheckFile(t.Context(), c); err != nil {
+		t.Errorf("without a store, the error is %v", err)
+	}
+	short := &sqlitestore.Options{Timings: timings.Timings{MaxGrantLifetime: 48 * time.Hour}}
+	must.Succeed(t, must.Value(sqlitestore.Create(t.Context(), filepath.Join(d.dir, "pawl.db"), short)).Close())
+	if _, err := CheckFile(t.Context(), c); err == nil {
+		t.Error("the check accepts a duration that the store doesn't allow")
+	}
+}
+
+func TestDeletedKindWithAProviderFileStartsNothing(t *testing.T) { // [Q23]
+	started := config.Config{Kinds: map[string]config.Kind{"pay": {ProviderFile: "pay.yaml"}, "mail": {}}}
+	next := config.Config{StrictKinds: new(true), Kinds: map[string]config.Kind{"sms": {}}}
+	if kinds := next.KindsThatNeedRestart(started); !slices.Equal(kinds, []string{"pay"}) {
+		t.Errorf("the unavailable kinds are %q", kinds)
+	}
 }
 
 func TestRejectedFileSuspendsTheKindsThatItRestricts(t *testing.T) { // [Q23]

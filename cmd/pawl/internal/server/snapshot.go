@@ -9,7 +9,6 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/core"
-	"github.com/pawl-go/pawl/internal/desk"
 )
 
 // A snapshot is everything that a reload can change. It is immutable, and each request uses one snapshot from its
@@ -56,15 +55,9 @@ func (p *process) publish(next snapshot) {
 		Suspended:   slices.Concat(next.config.SuspendedKinds(), next.unconfirmed),
 		NeedRestart: next.config.KindsThatNeedRestart(p.startConfig),
 	})
-	// A removed approver and an added one must not complete a request together, even while the store is slow.
-	replaced := slices.Clone(p.replaced)
-	isStale := func(approval desk.Approval) bool {
-		return slices.ContainsFunc(replaced, func(r replacedApprovers) bool {
-			return r.approvers.losesAuthority(next.auth.approvers, approval)
-		})
-	}
 	gates := core.Unwrap(p.api).Gates.WithDesk(p.approvals) // in pawl check, the API is built without approvals
-	next.gates = gates.Snapshot(isStale)
+	// A removed approver and an added one must not complete a request together, even while the store is slow.
+	next.gates = gates.Snapshot(recentReloads{replaced: slices.Clone(p.replaced), current: next.auth.approvers})
 	p.snapshot.Store(&next)
 }
 

@@ -55,28 +55,16 @@ func tryStartup(ctx context.Context, c config.Config, identity driver.Identity) 
 const timingsTimeout = 3 * time.Second
 
 // CheckFile returns the error with which a running server would reject c on SIGHUP, and the warnings that it would log.
-// An outage of the store causes no error.
-//
-// It assumes the default timings. Only if c is invalid with those does it try to read the store's, which can allow
-// longer durations.
+// It checks durations against the store's timings, or during an outage of the store, against the default ones.
 func CheckFile(ctx context.Context, c config.Config) (warnings []string, _ error) {
 	identity := driver.Identity{Realm: rules.ThisStore}
-	warnings, rejection := tryStartup(ctx, c, identity)
-	if rejection == nil {
-		return warnings, nil
-	}
-	store, err := c.StoreAddress(func(...string) {})
-	if err != nil {
-		return warnings, rejection
-	}
-	readCtx, cancel := context.WithTimeout(ctx, timingsTimeout)
-	defer cancel()
-	err = store.Open(readCtx, func(s driver.Store) error {
-		identity = s.Identity()
-		return nil
-	})
-	if err != nil {
-		return warnings, rejection
+	if store, err := c.StoreAddress(func(...string) {}); err == nil { // tryStartup reports an invalid address
+		readCtx, cancel := context.WithTimeout(ctx, timingsTimeout)
+		defer cancel()
+		_ = store.Open(readCtx, func(s driver.Store) error { // an outage must not fail the check
+			identity = s.Identity()
+			return nil
+		})
 	}
 	return tryStartup(ctx, c, identity)
 }
