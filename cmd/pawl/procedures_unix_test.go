@@ -15,7 +15,8 @@ func TestSystemdReloadFailsOnlyForARejectedFile(t *testing.T) {
 	t.Parallel()
 	var steps []string
 	unit := pagetest.Read(t, "../../deploy/pawl.service")
-	for _, match := range regexp.MustCompile(`(?m)^ExecReload=(?:/usr/local/bin/)?(.*)`).FindAllStringSubmatch(unit, -1) {
+	execReload := regexp.MustCompile(`(?m)^ExecReload=(?:/usr/local/bin/)?(.*)`)
+	for _, match := range execReload.FindAllStringSubmatch(unit, -1) {
 		steps = append(steps, match[1])
 	}
 	d := &deployment{T: t, dir: t.TempDir()}

@@ -10,8 +10,8 @@ import (
 // MSSQL$PROD, and a % that starts a word or an encoded byte, as in 20%YEARLY and %F0.
 var unexpanded = regexp.MustCompile("`" + // a command substitution
 	`|\$[({]` + // another one, or a variable
-	`|(^|[-/:.])\$[A-Z_][A-Z0-9_]+$` + // a final variable without braces
-	`|%[YF]([^A-Za-z0-9]|$)`) // a date format
+	`|(^|[-_/:.])\$[A-Z_][A-Z0-9_]+$` + // a final variable without braces
+	`|%[YF](T%|[^A-Za-z0-9]|$)`) // a date format
 
 // checkExpanded returns ErrInvalid if a key or a grant's ID has a part that no shell has expanded, as in systemd's
 // ExecStart. Such a name never changes, so a scheduled job would run once, and from then on only report that success.

@@ -4,7 +4,8 @@ import "testing"
 
 func TestOnlyUnexpandedNamesAreRejected(t *testing.T) {
 	for _, name := range []string{
-		"report-$(date)", "${COMMIT}", "report-`date`", "deploy-$COMMIT", "$CI_COMMIT_SHA", "v1/$TAG2",
+		"report-$(date)", "${COMMIT}", "report-`date`", "deploy-$COMMIT", "deploy_$COMMIT", "b-%FT%T",
+		"$CI_COMMIT_SHA", "v1/$TAG2",
 		"report-%Y", "report-%Y%m%d", "report-%F", "%d.%m.%Y-sales",
 	} {
 		if checkExpanded(name) == nil {
