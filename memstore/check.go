@@ -2,6 +2,7 @@ package memstore
 
 import (
 	"context"
+	"slices"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
@@ -18,6 +19,8 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 	facts := driver.Facts{
 		Guarantee: "only this process shares the store, and when it ends, every used grant can be used again",
 		Warnings:  []string{"the store is in memory; use another one if a grant must stay used after a restart"},
+
+		KeysPerCaller: slices.Clone(s.keysPerCaller),
 	}
 	for _, r := range s.rows {
 		o := r.operation

@@ -39,5 +39,11 @@ const retentionsID = "retentions"
 // release drops unknown fields when it replaces the settings.
 const migrationID = "migrated to 4"
 
+// namesID is the ID of the namesRecord, which has its own document for the same reason.
+const namesID = "names"
+
+// nameID returns the ID of the nameDoc for a claim's hash.
+func nameID(hash [32]byte) driver.OperationID { return driver.OperationID(hash[:16]) }
+
 // rateLimitPrefix precedes the receiver in the ID of a chat's rate limit state.
 const rateLimitPrefix = "pace "

@@ -23,6 +23,8 @@ type settingsSnapshot struct {
 	Clock    bson.DateTime  // the router's clock, or the primary's if there is no router
 	Cluster  bson.Timestamp // the cluster time: the latest second that any server's clock has shown
 
+	keysPerCaller []string // from the namesRecord; see Store.hasKeysPerCaller
+
 	sent, received time.Time // the start and end of the query, on this process's clock
 }
 
@@ -35,6 +37,7 @@ type settingsSnapshot struct {
 // docs/internals/decisions.md#mongodb-writes.
 type view struct {
 	*settings
+	keysPerCaller         []string      // can lack a recent declaration; see confirmPerCaller
 	now                   time.Time     // the store's time: the snapshot's clock plus the time elapsed since
 	validFrom, validUntil time.Time     // the period in which a write that is based on this view is valid
 	clockSkew             time.Duration // how far the cluster time is ahead of the snapshot's clock
@@ -67,6 +70,7 @@ func (s *Store) view(ctx context.Context) (v view, err error) {
 func (s *Store) viewOf(r *settingsSnapshot) view {
 	t, snapshotTime := &s.identity.Timings, r.Clock.Time().UTC()
 	v := view{settings: &r.Settings, now: snapshotTime.Add(time.Since(r.received)).Truncate(time.Microsecond)}
+	v.keysPerCaller = r.keysPerCaller
 	v.clockSkew = max(0, time.Unix(int64(r.Cluster.T), 0).Sub(snapshotTime))
 	v.validFrom, v.validUntil = v.now.Add(-t.ClockStepBound), snapshotTime.Add(v.clockSkew+t.AdmissionBound)
 	if s.options.now != nil { // a test's clock
@@ -129,6 +133,13 @@ func (s *Store) refreshSnapshot(ctx context.Context, batch []struct{}) ([]*setti
 	case !r.Settings.hasKnownFormat() || !maps.Equal(r.Settings.Timings, s.storedTimings):
 		return nil, misconfigured("the store's format or timings changed while this instance ran; restart the instance")
 	default:
+		if s.hasKeysPerCaller.Load() { // an undo is then as binding as a change of the settings [A20]
+			names, err := s.readNamesRecord(ctx)
+			if err != nil {
+				return nil, err
+			}
+			r.keysPerCaller = names.Scopes.PerCaller
+		}
 		for old := s.lastSnapshot.Load(); old == nil || old.sent.Before(r.sent); old = s.lastSnapshot.Load() {
 			s.lastSnapshot.CompareAndSwap(old, r)
 		}

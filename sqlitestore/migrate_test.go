@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -29,10 +30,11 @@ func newOutdatedFile(t *testing.T, format int) (path string, op driver.NewOperat
 	op = newOp(s, "open")
 	tryAdmit(t, s, "open")
 	must.Succeed(t, s.Close())
-	for line := range strings.Lines(indexesSQL) {
-		execSQL(t, path, "DROP INDEX "+strings.Fields(line)[2])
+	for _, match := range regexp.MustCompile(`CREATE INDEX (\w+)`).FindAllStringSubmatch(indexesSQL, -1) {
+		execSQL(t, path, "DROP INDEX "+match[1])
 	}
 	execSQL(t, path, fmt.Sprintf(`
+		ALTER TABLE pawl_operations DROP COLUMN no_effect;
 		ALTER TABLE pawl_operations DROP COLUMN action;
 		ALTER TABLE pawl_requests DROP COLUMN action;
 		CREATE TABLE pawl_request_index (hash INTEGER);

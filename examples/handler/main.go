@@ -125,6 +125,6 @@ func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error)
 		return pawl.Operation{}, err
 	}
 	defer gate.Close()
-	shop := pawl.Caller{Principal: "shop"} // one caller for all users, because keys are scoped to the caller
+	shop := pawl.Caller{Principal: "shop"} // one caller for all users, so that each of them gets the outcome
 	return gate.Execute(ctx, pawl.Request{Under: pawl.Key("refund-" + refund.Order), Caller: shop, Intent: refund})
 }

@@ -19,8 +19,12 @@ func IsImported(op driver.Operation) bool {
 func lacksStartTime(op driver.Operation) bool { return op.CallBy.Unix() == callByOfList }
 
 // storeAsIncomplete gives op the form of an erased operation, with zeros for the hash of each part that it lacks.
-func storeAsIncomplete(secret [32]byte, op *driver.Operation) {
+// claim is the hash of its claim, which it needs only if it lacks its name. It can be nil.
+func storeAsIncomplete(secret [32]byte, op *driver.Operation, claim []byte) {
 	op.Erased = RequestHashes(secret, op.Use, op.Intent, op.Caller)
+	if op.Use.Name == "" {
+		op.Erased = append(op.Erased, claim...) // [A19]
+	}
 	for part, isMissing := range []bool{
 		erasedUse:      op.Use.Name == "",
 		erasedIntent:   op.Intent.Details == "",

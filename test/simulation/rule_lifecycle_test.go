@@ -23,9 +23,10 @@ const (
 	lifecycleTime  = 10 * time.Minute // about how long the changes take
 )
 
-// A job is an action that is retried with the same name, caller, and details.
+// A job is an action that is retried with the same name and details.
 type job struct {
 	order     // has only a name and an amount
+	callers   []string
 	hasEffect atomic.Bool
 }
 
@@ -49,8 +50,8 @@ type instance struct {
 func (n *instance) Perform(ctx context.Context, c pawl.Call[transfer]) (pawl.Outcome, error) {
 	w, j := n.sim, n.jobs[c.Intent.Job]
 	outcome, arrived := exchange(ctx, &n.process, callFault{responseLost: w.faultChance(15)}, func() pawl.Outcome {
-		if j.hasEffect.Load() { // [Q16, Q20]
-			w.violatef(&j.order, "a second call follows a rule change, as operation %s", c.OperationID)
+		if j.hasEffect.Load() { // [A19, Q16, Q20]
+			w.violatef(&j.order, "a second call follows a change of the rule or the caller, as operation %s", c.OperationID)
 		}
 		if w.rng.chance(15) {
 			w.logf(j.name, "LEDGER: operation %s is declined", c.OperationID)
@@ -78,6 +79,7 @@ func (w *simulation) playRuleLifecycle() {
 	var jobs []*job // in a fixed order, unlike the map
 	for i := range jobsPerHistory {
 		j := &job{order: order{name: fmt.Sprint("job-", i), amount: pick(w.rng, smallAmount, largeAmount)}}
+		j.callers = []string{j.name, "renamed", "colleague"}[:pick(w.rng, 1, 3)]
 		l.jobs[j.name], jobs = j, append(jobs, j)
 	}
 	hasRule := w.rng.chance(50)
@@ -85,7 +87,9 @@ func (w *simulation) playRuleLifecycle() {
 		l.startInstance(i, hasRule)
 	}
 	for _, j := range jobs {
-		w.users.Go(func() { l.retryJob(j) })
+		for range j.callers { // so that callers also race
+			w.users.Go(func() { l.retryJob(j) })
+		}
 	}
 	for range ruleChanges {
 		time.Sleep(w.rng.upTo(2 * time.Minute))
@@ -152,7 +156,7 @@ func (l *lifecycle) retryJob(j *job) {
 }
 
 func (l *lifecycle) submitJob(ctx context.Context, n *instance, j *job) {
-	caller, intent := pawl.Caller{Principal: j.name}, transfer{Job: j.name, Amount: j.amount}
+	caller, intent := pawl.Caller{Principal: pick(l.rng, j.callers...)}, transfer{Job: j.name, Amount: j.amount}
 	hadEffect := j.hasEffect.Load()
 	var err error
 	if n.hasRule {
@@ -165,6 +169,7 @@ func (l *lifecycle) submitJob(ctx context.Context, n *instance, j *job) {
 	switch {
 	case err == nil && !j.hasEffect.Load():
 		l.violatef(&j.order, "a caller got a success without an effect")
+	case len(j.callers) > 1: // only the holder learns the outcome
 	case hadEffect && (isFinal || driver.ClassOf(err) != "" && nothingRan.MatchString(err.Error())):
 		l.violatef(&j.order, "an error claims that nothing ran: %v", err)
 	}

@@ -125,6 +125,7 @@ func (r *run) play(callers int, injectFaults func()) {
 			}
 		})
 	}
+	running.Go(func() { r.contestNames(loadCtx) })
 	injectFaults()
 	finish()
 	r.exceedQuota() // After the callers, because a store that they overload refuses most of its requests.
