@@ -151,7 +151,7 @@ func (v versions) testMigration(t *testing.T, state storeState, ownerURL, appURL
 	}
 }
 
-// migrateAs migrates a store as the application's role, or as the owner if the error asks for that.
+// migrateAs migrates a store as the owner, after checking that the application's role is told to.
 func (v versions) migrateAs(t *testing.T, dir, ownerURL, appURL string) {
 	migrate := func(store string) []string { return []string{"migrate", "--store", store} }
 	if appURL == ownerURL {
@@ -166,14 +166,12 @@ func (v versions) migrateAs(t *testing.T, dir, ownerURL, appURL string) {
 			"GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA pawl TO "+role))
 	}
 	grantPrivileges()
-	if v.release == releasedtest.V01 || v.release == releasedtest.V02 { // their stores lack some tables
-		c := command(t, dir, v.current, migrate(appURL)...)
-		if err := c.Run(); err == nil || !strings.Contains(fmt.Sprint(c.Stderr), "as the owner") {
-			t.Fatalf("without some tables, the migration ended with %v: %s", err, c.Stderr)
-		}
-		output(t, command(t, dir, v.current, migrate(ownerURL)...))
-		grantPrivileges()
+	c := command(t, dir, v.current, migrate(appURL)...)
+	if err := c.Run(); err == nil || !strings.Contains(fmt.Sprint(c.Stderr), "as the owner") {
+		t.Fatalf("as the application's role, the migration ended with %v: %s", err, c.Stderr)
 	}
+	output(t, command(t, dir, v.current, migrate(ownerURL)...))
+	grantPrivileges()
 	output(t, command(t, dir, v.current, migrate(appURL)...))
 }
 
@@ -249,7 +247,9 @@ func dumpTables(t *testing.T, driverName, dsn, listTables string) (rows []string
 	for _, table := range queryColumns(t, db, listTables) {
 		for _, name := range table {
 			for _, row := range queryColumns(t, db, "SELECT * FROM "+name.String) {
-				delete(row, "action") // an index's key
+				for _, added := range strings.Fields("action claims no_effect keys_per_caller keys_per_caller_undone") {
+					delete(row, added)
+				}
 				if strings.HasSuffix(name.String, "meta") {
 					for _, column := range []string{"version", "revision", "timings", "clock", "retain_operations"} {
 						delete(row, column)

@@ -19,21 +19,26 @@ export type ServerProcess = {
 };
 
 /** Starts a server, which runs until it is stopped or this process ends. */
-export async function startServer(approvals: readonly object[] = [], config?: string): Promise<ServerProcess> {
-  if (approvals.length === 0) return spawnServer(config);
+export async function startServer(
+  approvals: readonly object[] = [],
+  config?: string,
+  keysPerCaller: readonly string[] = [],
+): Promise<ServerProcess> {
+  const flags = keysPerCaller.map((kind) => `--keys-per-caller=${kind}`);
+  if (approvals.length === 0) return spawnServer(config, flags);
   const directory = fs.mkdtempSync(paths.join(os.tmpdir(), "pawl-"));
   try {
     const file = paths.join(directory, "pawl.yaml");
     fs.writeFileSync(file, JSON.stringify({ approvals }));
-    return await spawnServer(file);
+    return await spawnServer(file, flags);
   } finally {
     fs.rmSync(directory, { recursive: true });
   }
 }
 
-async function spawnServer(config: string | undefined): Promise<ServerProcess> {
+async function spawnServer(config: string | undefined, flags: string[]): Promise<ServerProcess> {
   const command = findPackagedCommand() ?? "pawl";
-  const args = ["serve", "--temporary", ...(config === undefined ? [] : ["--config", paths.resolve(config)])];
+  const args = ["serve", "--temporary", ...flags, ...(config === undefined ? [] : ["--config", paths.resolve(config)])];
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^PAWL_/i.test(name)));
   // The server exits when its standard input closes, so it can't outlive a killed test run.
   const child = processes.spawn(command, args, { env });

@@ -3,6 +3,7 @@ package display
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,11 +11,12 @@ import (
 	"github.com/pawl-go/pawl/cmd/pawl/internal/server"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // Check returns the report of pawl check. backlog is nil if it wasn't counted.
 func Check(report server.Report, backlog *access.Backlog) Table {
-	rows := factRows(report.Facts)
+	rows := append(factRows(report.Facts), sharedKeyRows(report.SharedKeys)...)
 	if backlog != nil {
 		rows = append(rows, backlogRows(*backlog)...)
 	}
@@ -34,6 +36,9 @@ func factRows(f driver.Facts) Table {
 			rows = append(rows, []any{list.name, t})
 		}
 	}
+	if len(f.KeysPerCaller) > 0 {
+		rows = append(rows, []any{"declared", "keys per caller: " + strings.Join(f.KeysPerCaller, ", ")})
+	}
 	if len(f.Problems) > 0 && f.Unsettled == 0 { // the problem may have prevented counting, so 0 could mislead
 		return rows
 	}
@@ -42,6 +47,29 @@ func factRows(f driver.Facts) Table {
 		unsettled += "; the oldest is " + formatCell(f.Oldest) + " old"
 	}
 	return append(rows, []any{"unsettled", unsettled})
+}
+
+// sharedKeyRows lists the operations of the keys that several callers have used, by kind.
+func sharedKeyRows(shared storekit.SharedKeys) (rows Table) {
+	for _, kind := range slices.Sorted(maps.Keys(shared.Counts)) {
+		rows = append(rows, []any{"shared keys", fmt.Sprintf(
+			"%d operations of the kind %s share a key with another caller's, so their actions may have run twice",
+			shared.Counts[kind], kind)})
+		for _, op := range shared.Operations {
+			if op.Kind != kind {
+				continue
+			}
+			key := strconv.Quote(op.Key)
+			if op.Tenant != "" {
+				key += " in the tenant " + strconv.Quote(op.Tenant)
+			}
+			rows = append(rows, []any{"", fmt.Sprintf("%s for %q: %s, %s", key, op.Principal, op.ID, op.Status)})
+		}
+		if omitted := shared.Omitted(kind); omitted > 0 {
+			rows = append(rows, []any{"", fmt.Sprintf("and %d more; see pawl operations --csv --kind %s", omitted, kind)})
+		}
+	}
+	return rows
 }
 
 // backlogRows summarizes pending and expired requests, and undelivered notifications. It returns nil if there are none.

@@ -32,7 +32,7 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) run() error { return Run(f.Context(), f.path, f.to, func(string) {}) }
+func (f *fixture) run() error { return Run(f.Context(), f.path, f.to, nil, func(string) {}) }
 
 // move runs a move that must succeed, and opens the target.
 func (f *fixture) move() driver.Store {
