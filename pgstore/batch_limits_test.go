@@ -41,7 +41,9 @@ func TestBatchStaysWithinStatementLimit(t *testing.T) {
 			})
 	}
 	// Of other queues, and a form of report.
-	covered := map[string]bool{"find": true, "find_and_probe": true, "swap_request": true, "settle": true}
+	covered := map[string]bool{
+		"find": true, "find_and_probe": true, "find_holders": true, "swap_request": true, "settle": true,
+	}
 	g.runBatch(t, func() {
 		g.s.writes.mu.Lock()
 		defer g.s.writes.mu.Unlock()

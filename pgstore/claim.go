@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/storekit"
@@ -20,6 +22,13 @@ func claimArg(c *driver.Claim) *[]byte {
 		return &[]byte{}
 	}
 	return new(c.Hash[:])
+}
+
+// lostRaceForName reports whether an admission failed because a concurrent one has taken its claim [A19]. ON CONFLICT
+// can name only one index, and without a name, it would also hide a lost primary key.
+func lostRaceForName(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "23505" && e.ConstraintName == uniqueKeyIndex
 }
 
 // Holders returns the IDs that are in use under each claim's name. It takes one statement, which concurrent calls

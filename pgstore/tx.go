@@ -119,7 +119,7 @@ func (s *Store) performTx(
 	})
 	switch {
 	// A conflict during the admission means that a competing request's row is newer than the snapshot.
-	case errors.Is(err, errNotAdmitted), isConflict(err) && !a.found:
+	case errors.Is(err, errNotAdmitted), (isConflict(err) || lostRaceForName(err)) && !a.found:
 		return time.Time{}, false, nil
 	case err != nil:
 		return time.Time{}, false, err // the commit may still be running, so don't read settled

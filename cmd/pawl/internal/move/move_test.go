@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 // moveUntilKilled runs a move, and kills its own process before a step.
 func moveUntilKilled(path, url string, step int) {
-	err := Run(context.Background(), path, storeurl.Address{URL: url, Schema: "pawl"}, func(line string) {
+	err := Run(context.Background(), path, storeurl.Address{URL: url, Schema: "pawl"}, nil, func(line string) {
 		fmt.Println(line)
 		step--
 		if step == 0 {
@@ -216,7 +216,7 @@ func TestSealedFileMovesOnlyOnce(t *testing.T) { // [A15]
 	abandoned := storeurl.Address{URL: f.to.URL, Schema: "user"}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	err := Run(ctx, f.path, abandoned, func(line string) {
+	err := Run(ctx, f.path, abandoned, nil, func(line string) {
 		if strings.HasPrefix(line, "Copying") {
 			cancel()
 		}
@@ -240,7 +240,7 @@ func TestMoveWorksThroughPoolerAndWarnsOfOwnTables(t *testing.T) {
 	f.execInFile("CREATE TABLE ledger (id INTEGER PRIMARY KEY AUTOINCREMENT)")
 	f.to.URL = pgtest.SharedServer(t, pgtest.NewestVersion(t)).Pooler(t, f.to.URL)
 	var progress string
-	must.Succeed(f, Run(t.Context(), f.path, f.to, func(line string) { progress += line + "\n" }))
+	must.Succeed(f, Run(t.Context(), f.path, f.to, nil, func(line string) { progress += line + "\n" }))
 	if strings.Count(progress, "Warning") != 1 || !strings.Contains(progress, `"ledger"`) {
 		t.Errorf("the progress must have one warning, about the table ledger:\n%s", progress)
 	}
@@ -259,7 +259,7 @@ func TestSealedFileRejectsMovedBackup(t *testing.T) { // [A15]
 	src.close()
 	must.Succeed(f, err)
 	rehearsal := storeurl.Address{URL: f.to.URL, Schema: "rehearsal"}
-	must.Succeed(f, Run(t.Context(), backup, rehearsal, func(string) {}))
+	must.Succeed(f, Run(t.Context(), backup, rehearsal, nil, func(string) {}))
 	must.Succeed(f, f.run())
 
 	f.to = rehearsal
