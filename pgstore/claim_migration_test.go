@@ -55,8 +55,8 @@ func TestMigrationBehindABackupBlocksNoInstance(t *testing.T) {
 	backup.exec(t, withSchema(p.schema, "BEGIN; LOCK pawl.operations IN ACCESS SHARE MODE"))
 	migrated := make(chan error, 1)
 	go func() { migrated <- Migrate(context.WithoutCancel(t.Context()), p.dsn, &Options{Schema: p.schema}) }()
-	p.await(t, `SELECT EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
-		WHERE relation = '@@.operations'::regclass AND wait_event = 'PgSleep')`)
+	p.await(t, `SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid)
+		WHERE relation = '@@.operations'::regclass AND wait_event = 'PgSleep'`)
 	p.exec(t, "UPDATE @@.operations SET reason = ''") // would wait for the backup behind a waiting migration
 	backup.exec(t, "COMMIT")
 	must.Succeed(t, <-migrated)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
@@ -23,7 +24,6 @@ type keyHistory struct {
 }
 
 func newKeyHistory(t *testing.T, store string) keyHistory {
-	needBinaries(t)
 	h := keyHistory{T: t, dir: t.TempDir(), store: store, current: releasedtest.BuildCurrent(t)}
 	h.released = releasedtest.Build(t, releasedtest.Source(t, releasedtest.Previous))
 	h.want(0, h.released, "migrate --create")
@@ -76,6 +76,7 @@ func (h keyHistory) checkAfterMigration() {
 }
 
 func TestMigrationAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
+	needtest.SecondTier(t, needtest.OlderVersions)
 	enginetest.RunParallel(t, enginetest.Durable(), func(t *testing.T, store string) {
 		h := newKeyHistory(t, store)
 		before := dumpStore(t, store)
@@ -95,7 +96,7 @@ func TestMigrationAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
 		h.wantRun(h.released, "refund r-2 alice")
 		write(t, h.dir, "lost.csv", "kind,key,principal,details,status,created_at\n"+
 			"refund,r-3,alice,{},succeeded,2026-01-02T03:04:05Z\n")
-		h.want(0, h.released, "import lost.csv --apply")
+		h.want(0, h.released, "import lost.csv")
 		h.want(0, h.current, "migrate")
 		h.want(6, h.current, runLine("refund r-2 carol"))
 		h.want(6, h.current, runLine("refund r-3 carol"))
@@ -103,7 +104,7 @@ func TestMigrationAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
 }
 
 func TestMoveAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
-	t.Parallel()
+	needBinaries(t)
 	for _, isMigrated := range []bool{false, true} {
 		h := newKeyHistory(t, enginetest.SQLite.NewURL(t))
 		move := "migrate --from " + h.store
@@ -121,7 +122,7 @@ func TestMoveAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
 }
 
 func TestPrintedMigrationAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A20]
-	t.Parallel()
+	needBinaries(t)
 	h := newKeyHistory(t, enginetest.Postgres.NewURL(t))
 	script := h.want(0, h.current, "migrate --print")
 	run := func(text string) error {

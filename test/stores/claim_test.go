@@ -26,26 +26,26 @@ import (
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
-type payout struct {
+type orderPayment struct {
 	Order string `json:"order"`
 }
 
-func (payout) Kind() string { return "payout" }
+func (orderPayment) Kind() string { return "payout" }
 
-// A payer is a gate whose provider declines the orders that start with "declined".
-type payer struct {
+// An orderGate is a gate whose provider declines the orders that start with "declined".
+type orderGate struct {
 	*pawl.Gate
 	calls atomic.Int32
 }
 
-func newPayer(t *testing.T, store driver.Store) *payer {
-	p := &payer{}
+func newOrderGate(t *testing.T, store driver.Store) *orderGate {
+	p := &orderGate{}
 	p.Gate = must.Value(pawl.New(t.Context(), store, &pawl.Config{Logger: discardLogger()}, pawl.Handle(p)))
-	t.Cleanup(func() { _ = p.Close(context.Background()) })
+	t.Cleanup(func() { _ = p.Close() })
 	return p
 }
 
-func (p *payer) Perform(_ context.Context, c pawl.Call[payout]) (pawl.Outcome, error) {
+func (p *orderGate) Perform(_ context.Context, c pawl.Call[orderPayment]) (pawl.Outcome, error) {
 	p.calls.Add(1)
 	if strings.HasPrefix(c.Intent.Order, "declined") {
 		return pawl.Failed("card_declined"), nil
@@ -54,10 +54,10 @@ func (p *payer) Perform(_ context.Context, c pawl.Call[payout]) (pawl.Outcome, e
 }
 
 func keyOf(principal, order string) pawl.Request {
-	return pawl.Request{Under: pawl.Key(order), Caller: pawl.Caller{Principal: principal}, Intent: payout{Order: order}}
+	return pawl.Request{Under: pawl.Key(order), Caller: pawl.Caller{Principal: principal}, Intent: orderPayment{Order: order}}
 }
 
-func (p *payer) wantUsedByOther(t *testing.T, principal, order string) {
+func (p *orderGate) wantUsedByOther(t *testing.T, principal, order string) {
 	t.Helper()
 	op, err := p.Execute(t.Context(), keyOf(principal, order))
 	wantUsedByOther(t, err)
@@ -89,12 +89,12 @@ func everyEngine() []enginetest.Engine { return append(enginetest.Durable(), eng
 func TestAnotherCallerStartsNothingUnderAUsedName(t *testing.T) { // [A19, Q16]
 	enginetest.RunParallel(t, everyEngine(), func(t *testing.T, url string) {
 		store := enginetest.Open(t, url)
-		p := newPayer(t, store)
+		p := newOrderGate(t, store)
 		first := must.Value(p.Execute(t.Context(), keyOf("shop", "17")))
 		p.wantUsedByOther(t, "renamed", "17")
 
 		withoutHandler := must.Value(pawl.New(t.Context(), store, &pawl.Config{Logger: discardLogger()}))
-		defer withoutHandler.Close(t.Context())
+		defer withoutHandler.Close()
 		_, err := withoutHandler.Execute(t.Context(), keyOf("renamed", "17"))
 		wantUsedByOther(t, err)
 
@@ -103,7 +103,7 @@ func TestAnotherCallerStartsNothingUnderAUsedName(t *testing.T) { // [A19, Q16]
 
 		desk := must.Value(approvals.New(t.Context(), p.Gate, approvals.Rule{Kind: "payout"}))
 		_, err = desk.Ask(t.Context(), approvals.Request{
-			ID: "17", For: pawl.Caller{Principal: "alice"}, Intent: payout{Order: "17"},
+			ID: "17", For: pawl.Caller{Principal: "alice"}, Intent: orderPayment{Order: "17"},
 		})
 		wantUsedByOther(t, err)
 		if again, err := p.Execute(t.Context(), keyOf("shop", "17")); again.ID != first.ID || p.calls.Load() != 1 {
@@ -115,11 +115,11 @@ func TestAnotherCallerStartsNothingUnderAUsedName(t *testing.T) { // [A19, Q16]
 func TestWaitingRequestSeesAnotherCallersKey(t *testing.T) { // [Q16, X4]
 	enginetest.RunParallel(t, everyEngine(), func(t *testing.T, url string) {
 		store := enginetest.Open(t, url)
-		p := newPayer(t, store)
+		p := newOrderGate(t, store)
 		alice, bob := pawl.Caller{Principal: "alice"}, pawl.Caller{Principal: "bob"}
 		desk := must.Value(approvals.New(t.Context(), p.Gate, approvals.Rule{Kind: "payout"}))
-		_, err := desk.Ask(t.Context(), approvals.Request{ID: "17", For: alice, Intent: payout{Order: "17"}})
-		if !errors.Is(err, approvals.ErrWaiting) {
+		_, err := desk.Ask(t.Context(), approvals.Request{ID: "17", For: alice, Intent: orderPayment{Order: "17"}})
+		if !errors.Is(err, pawl.ErrPending) {
 			t.Fatal(err)
 		}
 		must.Succeed(t, approvals.Release(t.Context(), store, "payout"))
@@ -132,7 +132,9 @@ func TestWaitingRequestSeesAnotherCallersKey(t *testing.T) { // [Q16, X4]
 		if withdrawn := must.Value(desk.Withdraw(t.Context(), alice, "17", "")); withdrawn.NewIDSafe {
 			t.Error("the withdrawal says that a new ID is safe")
 		}
-		for _, op := range must.Value(admin.List(t.Context(), store, admin.Filter{})).Operations {
+		listed, _, err := admin.List(t.Context(), store, admin.Filter{})
+		must.Succeed(t, err)
+		for _, op := range listed {
 			if op.NewIDSafe {
 				t.Errorf("the list says that a new ID is safe after %+v", op)
 			}
@@ -145,7 +147,7 @@ func TestCallersRaceForANameInTransactions(t *testing.T) { // [A19]
 		if strings.HasPrefix(url, "postgres") { // a snapshot hides the first holder
 			url += "&default_transaction_isolation=repeatable%20read"
 		}
-		p := newPayer(t, enginetest.Open(t, url))
+		p := newOrderGate(t, enginetest.Open(t, url))
 		execute := executeInTx[*sql.Tx]
 		if strings.HasPrefix(url, "mongodb") {
 			execute = executeInTx[*mongo.Database]
@@ -176,7 +178,7 @@ func TestCallersRaceForANameInTransactions(t *testing.T) { // [A19]
 }
 
 func executeInTx[T any](ctx context.Context, gate *pawl.Gate, r pawl.Request) error {
-	_, err := pawl.ExecuteTx(ctx, gate, r, func(context.Context, T, pawl.Call[payout]) (any, error) {
+	_, err := pawl.ExecuteTx(ctx, gate, r, func(context.Context, T, pawl.Call[orderPayment]) (any, error) {
 		return "paid", nil
 	})
 	return err
@@ -185,7 +187,7 @@ func executeInTx[T any](ctx context.Context, gate *pawl.Gate, r pawl.Request) er
 func TestRunningInstanceFollowsADeclarationAndItsUndo(t *testing.T) { // [A19, A20, X4]
 	enginetest.RunParallel(t, enginetest.Durable(), func(t *testing.T, url string) {
 		store := enginetest.Open(t, url)
-		p := newPayer(t, store)
+		p := newOrderGate(t, store)
 		must.Value(p.Execute(t.Context(), keyOf("email", "before")))
 		must.Succeed(t, declare(t.Context(), url, "payout", "none"))
 		must.Value(p.Execute(t.Context(), keyOf("sms", "before")))

@@ -20,7 +20,7 @@ func TestImportedKeysHoldTheirNames(t *testing.T) { // [A19]
 			execute(t, original, "whole", pawl.Succeeded("paid"))
 			erased := execute(t, original, "erased", pawl.Succeeded("paid"))
 			must.Succeed(t, admin.Erase(t.Context(), original, erased.ID))
-			importFile(t, restored, exportOf(t, original))
+			importFile(t, restored, exportOf(t, original), "pay")
 			importFile(t, restored, "kind,key,principal,status\npay,listed,alice,succeeded\n")
 
 			gate := newGate(t, restored, returning(pawl.Succeeded("paid again")))

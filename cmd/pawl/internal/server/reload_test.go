@@ -208,11 +208,11 @@ func TestNewApprovalCountsAfterARoleMovesToAGroup(t *testing.T) { // [Q11]
 	d := deployBob(t)
 	token := d.identityProvider()(claims{"sub": "u-1", "email": "bob@example.com", "groups": []string{"leads"}})
 	const rest = "approvals: [{kind: pay, role: lead}]\n" +
-		"identity_providers: {login: {audience: pawl, keys: keys.json, scopes: groups, principal: email, " +
-		"rights: {leads: [approve]}}}\n"
-	listed := d.load(appCredential + rest + "people: {bob@example.com: {roles: [lead]}}")
+		"identity_providers: {login: {audience: pawl, keys: keys.json, scopes: groups, user: email, " +
+		"rights: {leads: [approve]}}}\npeople_domain: example.com\n"
+	listed := d.load(appCredential + rest + "people: {alice: {}, bob@example.com: {roles: [lead]}}")
 	d.withFaultyStore(listed, func(p *process, _ *faultyStore) {
-		must.Succeed(t, p.reload(t.Context(), d.load(appCredential+rest+"roles: {lead: [leads]}")))
+		must.Succeed(t, p.reload(t.Context(), d.load(appCredential+rest+"people: {alice: {}}\nroles: {lead: [leads]}")))
 		post(p, appsToken, "/v1/approvals", requestJSON, "t-1", "")
 		if r := approve(p, token, "t-1"); r.Status != "approved" {
 			t.Errorf("the request is %q", r.Status)
