@@ -37,6 +37,7 @@ func TestFormatOfAdminEntryID(t *testing.T) {
 func TestFormatOfDocumentIDs(t *testing.T) {
 	equal(t, "the settings", settingsID, "settings")
 	equal(t, "the record of the migration", migrationID, "migrated to 4")
+	equal(t, "the record of the names", namesID, "names")
 	equal(t, "the retention periods", retentionsID, "retentions")
 	equal(t, "the prefix of a rate limit", rateLimitPrefix, "pace ")
 	quota := quotaFilter(driver.QuotaSlot{Quota: [32]byte{0xab}})

@@ -60,7 +60,7 @@ FOR attempt IN 1..20 LOOP
         PERFORM pg_sleep(1);
     END;
 END LOOP;
-RAISE EXCEPTION 'a backup or another long transaction uses the table %[1]s; migrate again when it has ended'
+RAISE EXCEPTION 'a backup or another long transaction uses the table %[1]s; run the same migration again when it has ended'
     USING ERRCODE = '%[4]s';
 END $$;
 `, table, first, alterations, tableBusyCode)
@@ -96,7 +96,7 @@ func (s *Store) checkCanAddClaims(ctx context.Context, conn *pgx.Conn, mode open
 			return claimsMissing()
 		}
 	}
-	if s.server.hasKeyScopes {
+	if s.server.hasClaims { // after an attempt that changed only meta, 1.12 can have gained more callers
 		return nil
 	}
 	return storekit.CheckAnswered(s.options.KeysPerCaller, func(callers *storekit.KeyCallers) error {

@@ -79,7 +79,7 @@ func (p *People) checkKnownRequester(requester driver.Caller, r rule) error {
 		"Pawl can't tell who %q is, so it couldn't prevent self-approval, and saved no request; "+
 			"add this name to their other_names under people, and give only a service an entry of its own; "+
 			"a new application can send their address at %s instead, "+
-			"but under a new name, a user's earlier idempotency keys run again", name, p.domain)
+			"but under a new name, a user's earlier idempotency keys are rejected", name, p.domain)
 }
 
 // checkKnownApprover returns an error if the approver could be the requester, under an address that Pawl doesn't know.

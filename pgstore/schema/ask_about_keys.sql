@@ -8,7 +8,7 @@ BEGIN
 IF EXISTS (SELECT FROM unnest(answers) AS kind WHERE kind !~ '^[a-z0-9._-]{1,64}$') THEN
     RAISE EXCEPTION 'pawl_migration.keys_per_caller must be a list of kinds, with commas and without spaces';
 END IF;
-IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'pawl.meta'::regclass AND attname = 'keys_per_caller') THEN
+IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'pawl.operations'::regclass AND attname = 'claims') THEN
     RETURN;
 END IF;
 SELECT string_agg(format('%s (such as %L and %L)', kind, first, last), '; ') INTO unlisted

@@ -51,7 +51,8 @@ func (n *instance) Perform(ctx context.Context, c pawl.Call[transfer]) (pawl.Out
 	w, j := n.sim, n.jobs[c.Intent.Job]
 	outcome, arrived := exchange(ctx, &n.process, callFault{responseLost: w.faultChance(15)}, func() pawl.Outcome {
 		if j.hasEffect.Load() { // [A19, Q16, Q20]
-			w.violatef(&j.order, "a second call follows a change of the rule or the caller, as operation %s", c.OperationID)
+			w.violatef(&j.order, "a second call follows a change of the rule or the caller, as operation %s",
+				c.OperationID)
 		}
 		if w.rng.chance(15) {
 			w.logf(j.name, "LEDGER: operation %s is declined", c.OperationID)

@@ -54,7 +54,8 @@ func (p *orderGate) Perform(_ context.Context, c pawl.Call[orderPayment]) (pawl.
 }
 
 func keyOf(principal, order string) pawl.Request {
-	return pawl.Request{Under: pawl.Key(order), Caller: pawl.Caller{Principal: principal}, Intent: orderPayment{Order: order}}
+	caller := pawl.Caller{Principal: principal}
+	return pawl.Request{Under: pawl.Key(order), Caller: caller, Intent: orderPayment{Order: order}}
 }
 
 func (p *orderGate) wantUsedByOther(t *testing.T, principal, order string) {

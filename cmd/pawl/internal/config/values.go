@@ -29,7 +29,8 @@ func checkEmptyValue(n *yaml.Node, field reflect.StructField) (problems []string
 	check := func(n *yaml.Node, name string) {
 		if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && n.Value == "" {
 			problems = append(problems, linePrefix(n.Line)+name+" is empty; delete the key to keep its default, "+
-				"or write the intended value, unless that changes a caller or the store, whose keys would run again")
+				"or write the intended value, unless that changes a caller or the store, "+
+				"whose keys would be rejected or run again")
 		}
 	}
 	switch {

@@ -66,7 +66,8 @@ func sharedKeyRows(shared storekit.SharedKeys) (rows Table) {
 			rows = append(rows, []any{"", fmt.Sprintf("%s for %q: %s, %s", key, op.Principal, op.ID, op.Status)})
 		}
 		if omitted := shared.Omitted(kind); omitted > 0 {
-			rows = append(rows, []any{"", fmt.Sprintf("and %d more; see pawl operations --csv --kind %s", omitted, kind)})
+			more := fmt.Sprintf("and %d more; see pawl operations --csv --kind %s", omitted, kind)
+			rows = append(rows, []any{"", more})
 		}
 	}
 	return rows
