@@ -94,8 +94,8 @@ func TestMigrationAsksAboutKindsWithSeveralCallers(t *testing.T) { // [A19, A20]
 			return
 		}
 		h.wantRun(h.released, "refund r-2 alice")
-		write(t, h.dir, "lost.csv", "kind,key,principal,details,status,created_at\n"+
-			"refund,r-3,alice,{},succeeded,2026-01-02T03:04:05Z\n")
+		write(t, h.dir, "lost.csv", "kind,key,principal,details,status\n"+
+			"refund,r-3,alice,{},succeeded\n")
 		h.want(0, h.released, "import lost.csv")
 		h.want(0, h.current, "migrate")
 		h.want(6, h.current, runLine("refund r-2 carol"))
