@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/pawl-go/pawl/internal/bench"
+	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
@@ -62,6 +66,53 @@ func BenchmarkSQLiteCPU(b *testing.B) {
 	}
 }
 
+// BenchmarkMongoCPU is like BenchmarkPostgresCPU, for a replica set of one member.
+func BenchmarkMongoCPU(b *testing.B) {
+	released, current := buildRates(b, baseline(b))
+	measure := mongoCPU(b)
+	for workload, actions := range map[string]int{"key": 100, "approver": 40} {
+		for _, callers := range []int{1, 64} {
+			b.Run(fmt.Sprint(workload, "/", callers), func(b *testing.B) {
+				n := actions * min(callers, 6)
+				compareCPU(b, 9, measure(b, released, workload, callers, n), measure(b, current, workload, callers, n))
+			})
+		}
+	}
+}
+
+// BenchmarkRevisionCPU prints the CPU time of a first revision, relative to a plain key in the same version.
+func BenchmarkRevisionCPU(b *testing.B) {
+	_, program := buildRates(b, baseline(b))
+	server, onMongo := startPostgres(b), mongoCPU(b)
+	for name, measure := range map[string]func(b *testing.B, workload string) cpuFunc{
+		"SQLite":     func(b *testing.B, workload string) cpuFunc { return sqliteCPU(b, program, workload, 64, 2000) },
+		"PostgreSQL": func(b *testing.B, w string) cpuFunc { return postgresCPU(b, server, program, w, 64, 2000) },
+		"MongoDB":    func(b *testing.B, workload string) cpuFunc { return onMongo(b, program, workload, 64, 500) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			compareCPUWith(b, "a plain key", 9, measure(b, "key"), measure(b, "revision"))
+		})
+	}
+}
+
+// mongoCPU starts MongoDB, and returns a function that measures testdata/rates and that server, on a new database.
+func mongoCPU(b *testing.B) func(b *testing.B, program, workload string, callers, actions int) cpuFunc {
+	member := mongotest.Launcher{TB: b, Folder: diskTempDir(b)}.StartReplicaSet("set", 1).Members[0]
+	var status struct{ Pid int }
+	admin := member.Client.Database("admin")
+	must.Succeed(b, admin.RunCommand(b.Context(), bson.M{"serverStatus": 1}).Decode(&status))
+	return func(b *testing.B, program, workload string, callers, actions int) cpuFunc {
+		p := startRates(b, program, "mongodb://"+member.Address+"/"+rand.Text(), workload)
+		b.Cleanup(p.stop)
+		total := func() float64 { return cpuSeconds(b, p.Process) + cpuSeconds(b, &os.Process{Pid: status.Pid}) }
+		return func() float64 {
+			before := total()
+			p.run(callers, actions)
+			return (total() - before) / float64(actions)
+		}
+	}
+}
+
 // sqliteCPU measures testdata/rates on a new store.
 func sqliteCPU(b *testing.B, program, workload string, callers, actions int) cpuFunc {
 	p := startRates(b, program, newSQLiteURL(b), workload)
@@ -101,13 +152,17 @@ func postgresCPU(b *testing.B, server *pgtest.Server, program, workload string, 
 type cpuFunc func() float64
 
 func compareCPU(b *testing.B, pairs int, base, subject cpuFunc) {
+	compareCPUWith(b, string(baseline(b)), pairs, base, subject)
+}
+
+func compareCPUWith(b *testing.B, baseName string, pairs int, base, subject cpuFunc) {
 	measure := []cpuFunc{base, subject}
 	for _, warmUp := range measure {
 		warmUp()
 	}
 	results := measurePairs(pairs, func(i int) float64 { return 1000 * measure[i]() })
 	progress("%s: %s; %.2f ms, against %.2f ms with %s", b.Name(), formatRatio(results, 1),
-		bench.Quantile(results[1].Rates, 0.5), bench.Quantile(results[0].Rates, 0.5), baseline(b))
+		bench.Quantile(results[1].Rates, 0.5), bench.Quantile(results[0].Rates, 0.5), baseName)
 }
 
 // pythonOnceCPU measures the client's time for once, with one caller.

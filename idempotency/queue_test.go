@@ -35,13 +35,14 @@ func (m *Message) DeadLetter() { m.ended = "dead letter" }
 
 func consume(ctx context.Context, gate *pawl.Gate, m *Message, send Sender) {
 	request := pawl.Request{Under: pawl.Key(m.EventID), Caller: pawl.Caller{Principal: "receipts"}, Intent: m.Receipt}
-	_, err := pawl.ExecuteFunc(ctx, gate, request, send)
-	switch {
-	case err == nil: // it was sent, now or earlier
+	op, err := pawl.ExecuteFunc(ctx, gate, request, send)
+	switch step, err := pawl.StepOf(op, err); {
+	case step == pawl.StepDone: // it was sent, now or earlier
 		m.Ack()
-	case errors.Is(err, pawl.ErrFailed), errors.Is(err, pawl.ErrKeyReused), errors.Is(err, pawl.ErrInvalid):
+	case step == pawl.StepCorrect, step == pawl.StepStop,
+		errors.Is(err, pawl.ErrKeyReused), errors.Is(err, pawl.ErrInvalid):
 		m.DeadLetter() // another delivery would end in the same way
-	default: // it still runs, its outcome is unknown, or the store is down
+	default: // it still runs, an operator must check it, or the store is down
 		m.RetryLater()
 	}
 }

@@ -36,7 +36,7 @@ async function byHand() {
 }
 
 async function withPackage() {
-  assert.equal((await action.once(randomUUID(), details, { user: "alice" })).status, "done");
+  assert.equal((await action.once(randomUUID(), details, { user: "alice", check: true })).status, "done");
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

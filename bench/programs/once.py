@@ -59,7 +59,7 @@ def by_hand() -> None:
 
 
 def with_package() -> None:
-    assert action.once(str(uuid.uuid4()), DETAILS, user="alice").status == "done"
+    assert action.once(str(uuid.uuid4()), DETAILS, user="alice", check=True).status == "done"
 
 
 async def by_hand_async() -> None:
@@ -68,7 +68,7 @@ async def by_hand_async() -> None:
 
 
 async def with_package_async() -> None:
-    assert (await action.once_async(str(uuid.uuid4()), DETAILS, user="alice")).status == "done"
+    assert (await action.once_async(str(uuid.uuid4()), DETAILS, user="alice", check=True)).status == "done"
 
 
 def repeat(do: Callable[[], None], end: float) -> int:

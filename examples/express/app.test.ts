@@ -46,14 +46,14 @@ async function readRecords(): Promise<unknown> {
 test("an approval marks the order", async (t) => {
   const { server, click } = await setUp(t);
   assert.equal(await click(), 202);
-  assert.equal((await server.approve("refund-17-0")).status, "done");
+  assert.equal((await server.approve("refund-17")).status, "done");
   assert.deepEqual(await readRecords(), ["done", "40.00"]);
 });
 
 test("a denial ends the row", async (t) => {
   const { server, provider, click } = await setUp(t);
   await click();
-  await server.deny("refund-17-0");
+  await server.deny("refund-17");
   assert.deepEqual(await readRecords(), ["refused", null]);
   assert.equal(provider.mock.callCount(), 0);
 });
@@ -61,8 +61,8 @@ test("a denial ends the row", async (t) => {
 test("a resolution marks the order", async (t) => {
   const { server, provider, click } = await setUp(t);
   await click();
-  await server.losingOutcomes(() => server.approve("refund-17-0"));
-  await server.resolve("refund-17-0", { succeeded: true, value: "re_1" });
+  await server.losingOutcomes(() => server.approve("refund-17"));
+  await server.resolve("refund-17", { succeeded: true, value: "re_1" });
   assert.deepEqual(await readRecords(), ["done", "40.00"]);
   assert.equal(provider.mock.callCount(), 1);
 });
@@ -74,22 +74,22 @@ test("a row that Pawl has lost isn't submitted again", async (t) => {
   await startPawl(t); // as after a restore
   assert.deepEqual(await readRecords(), ["flagged", null]);
   assert.equal(await click(), 409);
-  assert.equal(await refund.status("refund-17-0", { user: "alice" }), undefined);
+  assert.equal(await refund.status("refund-17", { user: "alice" }), undefined);
 });
 
 test("a failed row survives a purge, and is read less often", async (t) => {
   await setUp(t);
-  saveClick("refund-17-0", "17", "40.00", "alice");
+  saveClick("refund-17", "17", "40.00", "alice");
   db.exec("UPDATE refunds SET status = 'refused', reason = 'failed', created_at = created_at - 86400000");
   assert.deepEqual(await readRecords(), ["refused", null]);
-  assert.equal(await refund.status("refund-17-0", { user: "alice" }), undefined);
+  assert.equal(await refund.status("refund-17", { user: "alice" }), undefined);
   assert.ok(db.prepare("SELECT id FROM refunds WHERE check_at > ?").get(Date.now() + 3600_000));
 });
 
 test("a late success marks only an order without a refund", async (t) => {
   const { server, click } = await setUp(t);
   await click();
-  await server.approve("refund-17-0");
+  await server.approve("refund-17");
   const fail = "UPDATE refunds SET status = 'refused', reason = 'failed', check_at = 0"; // Pawl's first report
   db.exec(fail);
   assert.deepEqual(await readRecords(), ["done", "40.00"]);
@@ -102,7 +102,7 @@ test("a rejected click can be replaced", async (t) => {
   assert.equal(await click("4000.00"), 422);
   assert.deepEqual(await readRecords(), ["rejected", null]);
   assert.equal(await click("40.00"), 202);
-  await server.approve("refund-17-0");
+  await server.approve("refund-17");
   assert.deepEqual(await readRecords(), ["done", "40.00"]);
 });
 
@@ -110,14 +110,14 @@ test("a request with another amount doesn't mark the order", async (t) => {
   const { server, click } = await setUp(t);
   await click("400.00");
   db.exec("DELETE FROM refunds"); // as after a restore of the shop's database
-  await server.approve("refund-17-0");
+  await server.approve("refund-17");
   assert.deepEqual([await click("40.00"), await click("40.00")], [409, 409]);
   assert.deepEqual(await readRecords(), ["flagged", null]);
 });
 
 test("an old row isn't submitted", async (t) => {
   await setUp(t);
-  saveClick("refund-17-0", "17", "40.00", "alice");
+  saveClick("refund-17", "17", "40.00", "alice");
   db.prepare("UPDATE refunds SET created_at = created_at - ?").run(submitWithinMs);
   assert.deepEqual(await readRecords(), ["flagged", null]);
 });
@@ -125,7 +125,7 @@ test("an old row isn't submitted", async (t) => {
 test("an error in one row doesn't stop the others", async (t) => {
   const { server } = await setUp(t);
   saveClick("x".repeat(300), "16", "40.00", "alice");
-  saveClick("refund-17-0", "17", "40.00", "alice");
+  saveClick("refund-17", "17", "40.00", "alice");
   await updateDueRows(refund, Date.now());
-  assert.equal((await server.deny("refund-17-0")).reason, "denied");
+  assert.equal((await server.deny("refund-17")).reason, "denied");
 });

@@ -40,13 +40,13 @@ class RefundTest(IsolatedAsyncioTestCase):
     async def test_approval_marks_the_order(self) -> None:
         async with TemporaryServer(pawl, approvals=RULES) as server:
             self.assertEqual(await self.click(), 202)
-            self.assertEqual((await server.approve_async("refund-17-0")).status, "done")
+            self.assertEqual((await server.approve_async("refund-17")).status, "done")
             self.assertEqual(await self.read_records(), ("done", "40.00"))
 
     async def test_denial_ends_the_row(self) -> None:
         async with TemporaryServer(pawl, approvals=RULES) as server:
             await self.click()
-            server.deny("refund-17-0")
+            server.deny("refund-17")
             self.assertEqual(await self.read_records(), ("refused", None))
         self.provider.assert_not_called()
 
@@ -54,8 +54,8 @@ class RefundTest(IsolatedAsyncioTestCase):
         async with TemporaryServer(pawl, approvals=RULES) as server:
             await self.click()
             with server.losing_outcomes():
-                await server.approve_async("refund-17-0")
-            server.resolve("refund-17-0", succeeded=True, value="re_1")
+                await server.approve_async("refund-17")
+            server.resolve("refund-17", succeeded=True, value="re_1")
             self.assertEqual(await self.read_records(), ("done", "40.00"))
         self.provider.assert_called_once()
 
@@ -65,22 +65,22 @@ class RefundTest(IsolatedAsyncioTestCase):
         async with TemporaryServer(pawl, approvals=RULES):  # as after a restore
             self.assertEqual(await self.read_records(), ("flagged", None))
             self.assertEqual(await self.click(), 409)
-            self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
+            self.assertIsNone(await refund.status_async("refund-17", user="alice"))
 
     async def test_failed_row_survives_a_purge_and_is_read_less_often(self) -> None:
-        records.save_click("refund-17-0", "17", "40.00", "alice")
+        records.save_click("refund-17", "17", "40.00", "alice")
         with records.transaction() as db:
             db.execute("UPDATE refunds SET status = 'refused', reason = 'failed', created_at = created_at - 86400")
         async with TemporaryServer(pawl, approvals=RULES):
             self.assertEqual(await self.read_records(), ("refused", None))
-            self.assertIsNone(await refund.status_async("refund-17-0", user="alice"))
+            self.assertIsNone(await refund.status_async("refund-17", user="alice"))
         with records.transaction() as db:
             self.assertGreater(db.execute("SELECT check_at FROM refunds").fetchone()[0], time.time() + 3600)
 
     async def test_late_success_marks_only_an_order_without_a_refund(self) -> None:
         async with TemporaryServer(pawl, approvals=RULES) as server:
             await self.click()
-            await server.approve_async("refund-17-0")
+            await server.approve_async("refund-17")
             for refunded, want in (None, ("done", "40.00")), ("25.00", ("flagged", "25.00")):
                 with records.transaction() as db:  # as if Pawl had first reported a failure
                     db.execute("UPDATE refunds SET status = 'refused', reason = 'failed', check_at = 0")
@@ -92,7 +92,7 @@ class RefundTest(IsolatedAsyncioTestCase):
             self.assertEqual(await self.click("4000.00"), 422)
             self.assertEqual(await self.read_records(), ("rejected", None))
             self.assertEqual(await self.click("40.00"), 202)
-            await server.approve_async("refund-17-0")
+            await server.approve_async("refund-17")
             self.assertEqual(await self.read_records(), ("done", "40.00"))
 
     async def test_request_with_another_amount_does_not_mark_the_order(self) -> None:
@@ -100,12 +100,12 @@ class RefundTest(IsolatedAsyncioTestCase):
             await self.click("400.00")
             with records.transaction() as db:  # as after a restore of the shop's database
                 db.execute("DELETE FROM refunds")
-            await server.approve_async("refund-17-0")
+            await server.approve_async("refund-17")
             self.assertEqual([await self.click("40.00"), await self.click("40.00")], [409, 409])
             self.assertEqual(await self.read_records(), ("flagged", None))
 
     async def test_old_row_is_not_submitted(self) -> None:
-        records.save_click("refund-17-0", "17", "40.00", "alice")
+        records.save_click("refund-17", "17", "40.00", "alice")
         with records.transaction() as db:
             db.execute("UPDATE refunds SET created_at = created_at - ?", [records.SUBMIT_WITHIN])
         async with TemporaryServer(pawl, approvals=RULES):
@@ -113,7 +113,7 @@ class RefundTest(IsolatedAsyncioTestCase):
 
     async def test_error_in_one_row_does_not_stop_the_others(self) -> None:
         records.save_click("x" * 300, "16", "40.00", "alice")
-        records.save_click("refund-17-0", "17", "40.00", "alice")
+        records.save_click("refund-17", "17", "40.00", "alice")
         async with TemporaryServer(pawl, approvals=RULES) as server:
             await records.update_due_rows(refund, time.time())
-            self.assertEqual(server.deny("refund-17-0").reason, "denied")
+            self.assertEqual(server.deny("refund-17").reason, "denied")

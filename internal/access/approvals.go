@@ -104,9 +104,10 @@ func (s *Session) withRequest(
 		return api.Waiting{}, err
 	}
 	id, err := apply(d, by, request)
-	waiting, err := viewIfPending(body.ID, id, err)
+	waiting, err := viewIfPending(body.Name(), id, err)
 	if waiting.ID != "" {
 		waiting.Unclear = d.ExplainUnclearAmount(request.Intent)
+		waiting.NextRevision = d.NextRevision(ctx, by, request)
 	}
 	return waiting, err
 }
@@ -126,6 +127,7 @@ func parseAsk(body api.Ask) (desk.Request, error) {
 		After:     body.After,
 		Agent:     body.Agent,
 		Directory: body.Directory,
+		Revision:  body.Revision,
 	}, nil
 }
 
@@ -134,18 +136,28 @@ func viewIfPending(name string, id driver.OperationID, result error) (api.Waitin
 	if driver.ClassOf(result) != driver.ErrPending {
 		return api.Waiting{}, result
 	}
-	return api.Waiting{ID: name, OperationID: id.String(), Status: rules.RequestWaiting, Detail: result.Error()}, result
+	return api.Waiting{
+		ID: name, OperationID: id.String(), Status: rules.RequestWaiting, Detail: result.Error(),
+		NextStep: rules.NextStepOfRequest(rules.RequestWaiting),
+	}, result
 }
 
 // Review returns an approval request by its own ID or its operation ID. With Execute, callers see their own requests.
 // With Approve, they also see those for their role, and with Audit, all requests. If named has a tenant, they see only
 // that user's tenants.
 func (s *Session) Review(ctx context.Context, id string, named *api.Caller) (approvals.Review, error) {
+	return s.ReviewRevision(ctx, id, 0, named)
+}
+
+// ReviewRevision is Review for a revision of id, or for id itself if revision is zero.
+func (s *Session) ReviewRevision(
+	ctx context.Context, id string, revision int, named *api.Caller,
+) (approvals.Review, error) {
 	d, by, err := s.authorizeApprovals(s.readPermission(), named)
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	r, err := d.Get(ctx, by, id)
+	r, err := d.GetRevision(ctx, by, id, revision)
 	if err != nil {
 		return approvals.Review{}, err
 	}
@@ -201,10 +213,14 @@ func (s *Session) Withdraw(ctx context.Context, body api.Withdrawal) (approvals.
 	if err != nil {
 		return approvals.Review{}, err
 	}
-	r, err := d.Withdraw(ctx, by, body.ID, body.Why)
+	if err := rules.CheckRevisionNumber(body.Revision); err != nil {
+		return approvals.Review{}, err
+	}
+	r, err := d.Withdraw(ctx, by, rules.RevisionName(body.ID, body.Revision), body.Why)
 	if err != nil {
 		return approvals.Review{}, err
 	}
+	d.AddNextRevision(ctx, &r, body.ID, body.Revision)
 	return s.viewReview(r, body.Caller), nil
 }
 

@@ -19,9 +19,9 @@ type WaitOptions struct {
 
 // WaitForReview is like Review, but first waits until the request is no longer pending, or the wait ends.
 func (s *Session) WaitForReview(
-	ctx context.Context, id string, named *api.Caller, p WaitOptions,
+	ctx context.Context, id string, revision int, named *api.Caller, p WaitOptions,
 ) (approvals.Review, error) {
-	read := func(ctx context.Context) (approvals.Review, error) { return s.Review(ctx, id, named) }
+	read := func(ctx context.Context) (approvals.Review, error) { return s.ReviewRevision(ctx, id, revision, named) }
 	return awaitResult(ctx, s, p, read, func(r approvals.Review) (string, driver.Progress, bool) {
 		return r.OperationID, driver.Progress{Waiting: true}, r.Status == rules.RequestWaiting
 	})

@@ -372,17 +372,13 @@ func TestReissueRejectsRevokedAndExpiredGrants(t *testing.T) {
 			})
 			return err
 		}
-		for id, next := range map[string]string{
-			"ticket-42":   `"ticket-42/2"`,
-			"ticket-42/2": `"ticket-42/3"`,
-			"a/b/7":       `"a/b/7/2"`,
-		} {
+		for _, id := range []string{"ticket-42", "orders/17"} {
 			w.must(issue(id))
 			w.must(p.Revoke(w.Context(), pawl.Grant{Tenant: "acme", ID: id}, pawl.Revocation{By: "bob"}))
 			err := issue(id)
 			w.wantErr("after a revocation", err, pawl.ErrRefused)
-			if !strings.Contains(fmt.Sprint(err), next) {
-				w.Errorf("%q doesn't suggest %s", err, next)
+			if strings.Count(fmt.Sprint(err), `"`) != 2 { // orders/18 would be another order
+				w.Errorf("%q suggests an ID", err)
 			}
 		}
 		w.must(issue("ended"))

@@ -1,12 +1,9 @@
 package rules
 
 import (
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/text/spelling"
 )
 
 // The statuses of an unused grant.
@@ -25,17 +22,6 @@ func GrantStatus(store driver.Identity, known driver.Known) string {
 		return GrantExpired
 	}
 	return GrantOpen
-}
-
-// NextID suggests an ID for approving the same action again: ticket-42/2 after ticket-42, and then ticket-42/3.
-func NextID(id string) string {
-	id = spelling.Normalize(id)
-	if base, number, ok := strings.Cut(id, "/"); ok && !strings.Contains(number, "/") {
-		if n, err := strconv.Atoi(number); err == nil && n > 1 {
-			return base + "/" + strconv.Itoa(n+1)
-		}
-	}
-	return id + "/2"
 }
 
 // HasExpired reports whether a grant with this expiry can no longer be used, allowing for the store's AdmissionLeeway.

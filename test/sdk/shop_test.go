@@ -22,6 +22,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
@@ -159,7 +160,7 @@ func (s *shop) decide(revision int, approve bool) {
 	s.Helper()
 	bob, err := remote.New(s.server.url(), adminToken, &http.Client{}, nil)
 	must.Succeed(s.T, err)
-	review, err := bob.Review(s.Context(), fmt.Sprintf("refund-17-%d", revision), nil)
+	review, err := bob.Review(s.Context(), correctionName(revision), nil)
 	must.Succeed(s.T, err)
 	_, err = bob.Answer(s.Context(), api.Answer{Seen: review.Seen, Approve: &approve, Why: "checked"})
 	must.Succeed(s.T, err)
@@ -244,3 +245,6 @@ func resetConnection(w http.ResponseWriter, _ *http.Request) {
 	_ = connection.(*net.TCPConn).SetLinger(0)
 	_ = connection.Close()
 }
+
+// correctionName returns the stored ID of a correction of order 17. Zero is the first request.
+func correctionName(number int) string { return rules.RevisionName("refund-17", number+1) }

@@ -1,6 +1,6 @@
 // Command rates measures the throughput of one version of Pawl. It also compiles with the baseline.
 //
-//	rates DSN|sqlite:PATH key|key-and-rule|auto|approver|duplicate
+//	rates DSN|URI|sqlite:PATH key|revision|key-and-rule|auto|approver|duplicate
 //
 // The second argument selects the workload. Each input line has a number of concurrent callers, and a number of
 // actions. The command runs them, and prints the actions per second, and each action's allocations and bytes.
@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/mongostore"
 	"github.com/pawl-go/pawl/pgstore"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
@@ -54,7 +56,7 @@ func main() {
 	check(err)
 	var desk *approvals.Desk
 	switch workload {
-	case "key":
+	case "key", "revision":
 	case "key-and-rule":
 		_, err = approvals.New(ctx, gate, approvals.Rule{Kind: "other"})
 	default:
@@ -74,7 +76,7 @@ func main() {
 		for range callers {
 			all.Go(func() {
 				for n := started.Add(1); n <= actions; n = started.Add(1) {
-					check(runAction(ctx, gate, desk, begun.UnixMicro()+n, workload == "duplicate"))
+					check(runAction(ctx, gate, desk, begun.UnixMicro()+n, workload))
 				}
 			})
 		}
@@ -96,6 +98,12 @@ func open(ctx context.Context, url string) (driver.Store, error) {
 		}
 		return sqlitestore.Open(ctx, path, nil)
 	}
+	if strings.HasPrefix(url, "mongodb:") {
+		if store, err := mongostore.Create(ctx, url, nil); err == nil {
+			return store, nil
+		}
+		return mongostore.Open(ctx, url, nil)
+	}
 	if store, err := pgstore.Create(ctx, url, nil); err == nil {
 		return store, nil
 	}
@@ -104,14 +112,17 @@ func open(ctx context.Context, url string) (driver.Store, error) {
 
 // runAction runs action number n for one of a thousand requesters. If desk is nil, it uses an idempotency key instead
 // of requesting approval.
-func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64, hasDuplicate bool) error {
+func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64, workload string) error {
 	id := fmt.Sprint("ticket-", n)
 	r := pawl.Request{
 		Under:  pawl.Key(id),
 		Caller: pawl.Caller{Principal: fmt.Sprint("requester-", n%1000)},
 		Intent: credit{Account: fmt.Sprint("A-", n), Amount: "250.00"},
 	}
-	if hasDuplicate {
+	if workload == "revision" { // the baseline lacks the field
+		reflect.ValueOf(&r).Elem().FieldByName("Revision").SetInt(1)
+	}
+	if workload == "duplicate" {
 		_, err := desk.Ask(ctx, approvals.Request{ID: id + "-duplicate", For: r.Caller, Intent: r.Intent})
 		if !errors.Is(err, pawl.ErrPending) {
 			return fmt.Errorf("the duplicate isn't pending: %w", err)

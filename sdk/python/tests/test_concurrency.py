@@ -114,7 +114,7 @@ class ConcurrencyTest(ServerTestCase):
         id = new_id()
         self.assertRaises(KeyboardInterrupt, once, action, id)
         self.pawl.close()
-        self.assertIn("isn't known", action.once(id, {}, user="alice").text)
+        self.assertIn("isn't known", action.once(id, {}, user="alice", check=False).text)
         self.assertIsInstance(self.errors[0], KeyboardInterrupt)
 
     def test_exit_waits_for_a_running_call(self) -> None:
@@ -124,11 +124,11 @@ import threading, time, pawl_client
 called = threading.Event()
 register = pawl_client.Pawl().action("{KIND}", outcome=pawl_client.Done)
 action = register(lambda call: called.set() or time.sleep(1) or "ran")
-threading.Thread(target=lambda: action.once("{id}", {{}}, user="alice"), daemon=True).start()
+threading.Thread(target=lambda: action.once("{id}", {{}}, user="alice", check=False), daemon=True).start()
 called.wait()
 """
         subprocess.run([sys.executable, "-c", program], check=True, timeout=TIMEOUT)
-        self.assertEqual(self.action(lambda call: "again").once(id, {}, user="alice").value, "ran")
+        self.assertEqual(self.action(lambda call: "again").once(id, {}, user="alice", check=False).value, "ran")
 
     def test_threads_and_forks_share_no_connection(self) -> None:
         @self.action

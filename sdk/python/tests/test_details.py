@@ -100,7 +100,7 @@ class DetailsTest(ServerTestCase):
         action = Pawl().action(KIND, outcome=succeeded)(lambda call, lines: None)
         for value in (Decimal("1.5"), datetime.date(2026, 3, 1), 2**53):
             with self.assertRaisesRegex(Invalid, 'the field "lines.1.amount" has'):
-                action.once("invalid", {"lines": [{}, {"amount": value}]}, user="alice")
+                action.once("invalid", {"lines": [{}, {"amount": value}]}, user="alice", check=False)
 
     def test_only_codes_ignore_case_and_only_trailing_zeros_are_dropped(self) -> None:
         for name, approved, reported, want in [

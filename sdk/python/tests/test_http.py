@@ -19,8 +19,8 @@ class HTTPTest(ServerTestCase):
             pawl = Pawl(f"http://127.0.0.1:{silent.getsockname()[1]}", deadline=0.05)
             self.addCleanup(pawl.close)
             action = pawl.action(KIND, outcome=succeeded)(lambda call: None)
-            self.assertRaisesRegex(Unavailable, "deadline", action.once, "a", {})
-            self.assertRaisesRegex(Unavailable, "deadline", asyncio.run, action.once_async("a", {}))
+            self.assertRaisesRegex(Unavailable, "deadline", action.once, "a", {}, check=False)
+            self.assertRaisesRegex(Unavailable, "deadline", asyncio.run, action.once_async("a", {}, check=False))
 
     def test_tracers_see_each_request_and_its_response(self) -> None:
         connection = http.client.HTTPConnection

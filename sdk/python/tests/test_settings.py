@@ -20,7 +20,9 @@ class SettingsTest(ServerTestCase):
             {"wait": -1},
         ]
         for arguments in wrong:
-            self.assertRaises(Invalid, action.once, **{"id": "a", "details": {}, "user": "alice", **arguments})
+            self.assertRaises(
+                Invalid, action.once, **{"id": "a", "details": {}, "user": "alice", **arguments}, check=False
+            )
         self.assertRaises(Invalid, action.withdraw, new_id(), user="alice")
         self.assertRaises(Misconfigured, self.action, lambda call: None)
         self.assertRaises(Misconfigured, self.pawl.action("generator", outcome=succeeded), lambda call: (yield))

@@ -35,17 +35,19 @@ class StatusTest(RefundTestCase):
 
     def test_key_in_each_state(self) -> None:
         with TemporaryServer(self.pawl) as server:
-            self.refund.once("paid", DETAILS, user="alice")
+            self.refund.once("paid", DETAILS, user="alice", check=False)
             self.check("paid", "done")
             with server.losing_outcomes():
-                self.refund.once("lost", DETAILS, user="alice")
+                self.refund.once("lost", DETAILS, user="alice", check=False)
             self.check("lost", "needs_reconciliation")
             server.resolve("lost", succeeded=False)
             self.check("lost", "failed")
 
     def test_unknown_id_and_other_kind_have_no_status(self) -> None:
         with TemporaryServer(self.pawl):
-            self.pawl.action("receipt.send", outcome=succeeded)(lambda call: None).once("other kind", {}, user="alice")
+            self.pawl.action("receipt.send", outcome=succeeded)(lambda call: None).once(
+                "other kind", {}, user="alice", check=False
+            )
             for id in "unknown", "other kind":
                 self.assertIsNone(self.refund.status(id, details=DETAILS, user="alice"))
         self.assertEqual(self.threads, [])

@@ -73,17 +73,23 @@ class KitTest(RefundTestCase):
         with TemporaryServer(self.pawl) as server:
             for succeeded, want in (True, ("done", {"id": 1})), (False, ("refused", None)):
                 with server.losing_outcomes():
-                    self.assertEqual(self.refund.once(f"{succeeded}", {"order": "17"}).reason, "needs_reconciliation")
+                    self.assertEqual(
+                        self.refund.once(f"{succeeded}", {"order": "17"}, check=False).reason, "needs_reconciliation"
+                    )
                 server.resolve(f"{succeeded}", succeeded=succeeded, value={"id": 1})
-                result = self.refund.once(f"{succeeded}", {"order": "17"})
+                result = self.refund.once(f"{succeeded}", {"order": "17"}, check=False)
                 self.assertEqual((result.status, result.value), want)
-            self.assertEqual(self.refund.once("later", {"order": "18"}).status, "done")
+            self.assertEqual(self.refund.once("later", {"order": "18"}, check=False).status, "done")
         self.assertEqual(len(self.threads), 3)
 
     def test_rules_from_a_file(self) -> None:
         with TemporaryServer(self.pawl, config=TESTDATA / "production.yaml") as server:
             self.assertRaises(
-                NotAllowed, self.pawl.action("mistyped", outcome=succeeded)(self.perform).once, "1", {"order": "1"}
+                NotAllowed,
+                self.pawl.action("mistyped", outcome=succeeded)(self.perform).once,
+                "1",
+                {"order": "1"},
+                check=False,
             )
             self.ask("17", user="bob@example.com")
             self.assertRaises(NotAllowed, server.approve, "refund-17", by="bob", roles=[])  # his own request

@@ -48,7 +48,7 @@ test("the requester learns of an unclear amount", async (t) => {
 test("an invalid value is named", async () => {
   const action = new Pawl().action("test.once", { ...declared, perform() {} });
   for (const amount of [1n, new Date(), 2 ** 53]) {
-    const call = action.once("invalid", { lines: [{}, { amount }] }, { user: "alice" });
+    const call = action.once("invalid", { lines: [{}, { amount }] }, { user: "alice", check: false });
     await assert.rejects(call, /the field "lines.1.amount" has/);
   }
 });

@@ -51,7 +51,7 @@ for (const [name, copy] of Object.entries({ first, second })) {
       const pawl = new first.Pawl({ logger: { warn: (text) => warnings.push(text) } });
       t.after(() => pawl.close());
       const action = pawl.action("test.once", { ...declared, perform: () => newRecord(provider, fields), outcome });
-      const result = await action.once(randomUUID(), {}, { user: "alice" });
+      const result = await action.once(randomUUID(), {}, { user: "alice", check: false });
       assert.equal(result.text.includes("pending at the provider") ? "pending" : result.status, want);
       assert.equal(result.value, want === "done" ? "id_1" : undefined);
       assert.equal(/outcome (returned|threw)/.test(warnings.join()), want === "unknown");
@@ -104,7 +104,7 @@ test("the call's signal aborts while outcome reads the response", { timeout: 60_
     perform: (call) => call.signal,
     outcome: (signal) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
   });
-  assert.equal((await action.once(randomUUID(), {}, { user: "alice" })).status, "unknown");
+  assert.equal((await action.once(randomUUID(), {}, { user: "alice", check: false })).status, "unknown");
 });
 
 test("a promise in Done or Found is awaited", async (t) => {
@@ -116,7 +116,7 @@ test("a promise in Done or Found is awaited", async (t) => {
     const handler = { ...declared, perform: () => ({}), outcome: () => new second.Done(newPromise()) };
     const pawl = new first.Pawl({ logger: { warn() {} } });
     t.after(() => pawl.close());
-    const result = await pawl.action("test.once", handler).once(randomUUID(), {}, { user: "alice" });
+    const result = await pawl.action("test.once", handler).once(randomUUID(), {}, { user: "alice", check: false });
     assert.deepEqual([result.status, result.value], [status, value]);
   }
   const lookup = await runFind(new first.Found({ amount: 5 }, Promise.resolve("id_1")), declared.outcome);

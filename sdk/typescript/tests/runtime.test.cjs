@@ -39,7 +39,7 @@ test("only onError gets what was thrown, even if it throws too", async (t) => {
   };
   const failing = action(t, (_, { i }) => Promise.reject(thrown[i]), { onError, logger: { warn: (m) => log.push(m) } });
   for (const i of thrown.keys()) {
-    assert.match((await failing.once(randomUUID(), { i }, { user: "alice" })).text, /isn't known/);
+    assert.match((await failing.once(randomUUID(), { i }, { user: "alice", check: false })).text, /isn't known/);
   }
   assert.deepEqual(told, thrown);
   assert.doesNotMatch(log.join(), /secret/);

@@ -16,7 +16,7 @@ test("arguments are checked", async (t) => {
   await assert.rejects(nothing.withdraw(randomUUID(), alice), Invalid);
   for (const id of ["", 17]) await assert.rejects(nothing.once(id, {}, alice), Invalid);
   for (const options of [{ user: "" }, { tenant: "a" }, { ...alice, waitMs: Number.NaN }]) {
-    await assert.rejects(nothing.once("a", {}, options), Invalid);
+    await assert.rejects(nothing.once("a", {}, { ...options, check: false }), Invalid);
   }
   for (const handler of [() => {}, { ...declared, *perform() {} }, { ...declared, perform() {}, timeoutMs: 0 }]) {
     assert.throws(() => new Pawl().action(kind, handler), Misconfigured);
@@ -75,7 +75,7 @@ test("the deadline ends a call to a silent server", async (t) => {
   await once(silent, "listening");
   t.after(() => silent.close().closeAllConnections());
   const nothing = action(t, () => {}, { server: `http://127.0.0.1:${silent.address().port}`, deadlineMs: 50 });
-  await assert.rejects(nothing.once("a", {}), { name: "Unavailable", message: /deadline/ });
+  await assert.rejects(nothing.once("a", {}, { check: false }), { name: "Unavailable", message: /deadline/ });
 });
 
 test("concurrency is applied or rejected", async (t) => {

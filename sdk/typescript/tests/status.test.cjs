@@ -35,9 +35,9 @@ test("a request's details are compared in each state", async (t) => {
 
 test("a key's details are compared in each state", async (t) => {
   const { refund, server } = await setUp(t, {});
-  await refund.once("paid", details, { user });
+  await refund.once("paid", details, { user, check: false });
   await check(refund, "paid", "done");
-  await server.losingOutcomes(() => refund.once("lost", details, { user }));
+  await server.losingOutcomes(() => refund.once("lost", details, { user, check: false }));
   await check(refund, "lost", "needs_reconciliation");
   await server.resolve("lost", { succeeded: false });
   await check(refund, "lost", "failed");
@@ -45,7 +45,7 @@ test("a key's details are compared in each state", async (t) => {
 
 test("an unknown ID and another kind have no status", async (t) => {
   const { pawl, refund, transactions } = await setUp(t, {});
-  await pawl.action("receipt.send", { ...declared, perform() {} }).once("other kind", {}, { user });
+  await pawl.action("receipt.send", { ...declared, perform() {} }).once("other kind", {}, { user, check: false });
   for (const id of ["unknown", "other kind"]) assert.equal(await refund.status(id, { details, user }), undefined);
   assert.deepEqual(transactions, []);
 });

@@ -11,7 +11,7 @@ const { TemporaryServer } = require("pawl-client/testing");
 const { startServer } = require("../dist/temporary.js");
 
 const kind = "test.once";
-const alice = { user: "alice", waitMs: 100_000 };
+const alice = { user: "alice", waitMs: 100_000, check: false };
 const approvals = [{ kind: "refund.create", role: "lead" }];
 const lead = { user: "bob", roles: ["lead"] };
 const transaction = new AsyncLocalStorage();

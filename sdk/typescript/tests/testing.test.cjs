@@ -53,19 +53,22 @@ test("tenants", async (t) => {
 test("resolutions", async (t) => {
   const { refund, server, transactions } = await setUp(t, {});
   for (const succeeded of [true, false]) {
-    const run = () => refund.once(`${succeeded}`, { order: "17" });
+    const run = () => refund.once(`${succeeded}`, { order: "17" }, { check: false });
     assert.equal((await server.losingOutcomes(run)).reason, "needs_reconciliation");
     await server.resolve(`${succeeded}`, { succeeded, value: { id: 1 } });
     const { status, value } = await run();
     assert.deepEqual([status, value], succeeded ? ["done", { id: 1 }] : ["refused", undefined]);
   }
-  assert.equal((await refund.once("later", { order: "18" })).status, "done");
+  assert.equal((await refund.once("later", { order: "18" }, { check: false })).status, "done");
   assert.equal(transactions.length, 3);
 });
 
 test("rules from a file", async (t) => {
   const { pawl, server, ask } = await setUp(t, { config: testdata("production.yaml") });
-  await assert.rejects(pawl.action("mistyped", { ...declared, perform: () => 1 }).once("1", {}), NotAllowed);
+  await assert.rejects(
+    pawl.action("mistyped", { ...declared, perform: () => 1 }).once("1", {}, { check: false }),
+    NotAllowed,
+  );
   await ask("17", { user: "bob@example.com" });
   await assert.rejects(server.approve("refund-17", { by: "bob", roles: [] }), NotAllowed); // his own request
   assert.equal((await server.approve("refund-17")).status, "done");

@@ -23,6 +23,6 @@ const refund = pawl.action("refund.create", {
   },
 });
 
-await refund.once("17", { order: "confidential" });
+await refund.once("17", { order: "confidential" }, { check: false });
 console.error("Execute: returned");
 await pawl.work();

@@ -31,6 +31,6 @@ def refund(call: Call, order: str) -> object:
         raise
 
 
-refund.once("17", {"order": "confidential"})
+refund.once("17", {"order": "confidential"}, check=False)
 print("Execute: returned", file=sys.stderr)
 pawl.work()

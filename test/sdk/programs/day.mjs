@@ -11,6 +11,6 @@ const refund = pawl.action("refund.create", { details: Details, ...handler });
 createInterface({ input: process.stdin }).on("line", async (line) => {
   const command = JSON.parse(line);
   if (command === null) return console.log(await pawl.recover());
-  const result = await refund.once(command.id, command.details);
+  const result = await refund.once(command.id, command.details, { check: false });
   console.log(result.reason ?? "succeeded", result.duplicateSuspected ?? false);
 });

@@ -19,5 +19,5 @@ for line in sys.stdin:
     if command is None:
         print(pawl.recover(), flush=True)
         continue
-    result = refund.once(command["id"], command["details"])
+    result = refund.once(command["id"], command["details"], check=False)
     print(result.reason or "succeeded", json.dumps(result.duplicate_suspected), flush=True)

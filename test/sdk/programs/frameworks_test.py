@@ -44,7 +44,7 @@ class Tests(unittest.TestCase):
 
         # Like a worker, an async caller runs the function in the client's threads, which are reused.
         for i in range(8):
-            asyncio.run(action.once_async(f"django-{i}", {"fails": i >= 4}, user="alice"))
+            asyncio.run(action.once_async(f"django-{i}", {"fails": i >= 4}, user="alice", check=False))
         pawl.close()
         self.assertEqual(len(queried), 8)
 
@@ -63,7 +63,9 @@ class Tests(unittest.TestCase):
         def once(id: str) -> object:
             with closing(Pawl()) as pawl:
                 return (
-                    pawl.action("python.once", outcome=Done)(lambda call: id).once(id, {}, user="alice", wait=100).value
+                    pawl.action("python.once", outcome=Done)(lambda call: id)
+                    .once(id, {}, user="alice", wait=100, check=False)
+                    .value
                 )
 
         with tempfile.TemporaryDirectory() as directory:

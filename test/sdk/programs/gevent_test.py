@@ -64,12 +64,14 @@ class Tests(unittest.TestCase):
         id = str(uuid.uuid4())
         self.step = step
         self.running = self.go = False
-        self.action.once(id, {"by_worker": True}, user="alice")
+        self.action.once(id, {"by_worker": True}, user="alice", check=False)
         while not self.running:
             gevent.sleep(0.01)
         meanwhile()
         self.go = True
-        self.assertEqual(self.action.once(id, {"by_worker": True}, user="alice", wait=100).value, os.getpid())
+        self.assertEqual(
+            self.action.once(id, {"by_worker": True}, user="alice", wait=100, check=False).value, os.getpid()
+        )
 
     def read_events(self) -> list[bytes]:
         self.events.seek(0)
@@ -79,7 +81,9 @@ class Tests(unittest.TestCase):
         inherited = list(_fork._threads)
 
         def child() -> None:
-            self.assertEqual(self.action.once(str(uuid.uuid4()), {"by_worker": False}, user="alice").value, os.getpid())
+            self.assertEqual(
+                self.action.once(str(uuid.uuid4()), {"by_worker": False}, user="alice", check=False).value, os.getpid()
+            )
             self.assertTrue(inherited and all(thread.dead for thread in inherited))
 
         self.assertEqual(self.fork(child), 0)

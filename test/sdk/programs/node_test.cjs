@@ -8,7 +8,7 @@ const { declared } = require("./declared.cjs");
 const { agrees } = require("./node_modules/pawl-client/dist/json.js");
 
 const kind = "node.once";
-const alice = { user: "alice", waitMs: 100_000 };
+const alice = { user: "alice", waitMs: 100_000, check: false };
 
 function action(t, perform, options = {}) {
   const pawl = new Pawl(options);
@@ -18,7 +18,10 @@ function action(t, perform, options = {}) {
 
 test("the server names the TypeScript option", async (t) => {
   const nothing = action(t, () => {});
-  await assert.rejects(nothing.once(randomUUID(), {}, { user: null }), /name the user with the option user$/);
+  await assert.rejects(
+    nothing.once(randomUUID(), {}, { user: null, check: false }),
+    /name the user with the option user$/,
+  );
 });
 
 test("TLS needs a trusted certificate", async (t) => {

@@ -78,7 +78,7 @@ class Tests(unittest.TestCase):
         with contextlib.closing(Pawl()) as pawl:
             register = pawl.action("python.outcome", outcome=lambda record: interpret(provider, record))
             action = register(lambda call: new_record(provider, fields))
-            result = action.once(str(uuid.uuid4()), {}, user="alice")
+            result = action.once(str(uuid.uuid4()), {}, user="alice", check=False)
         self.assertEqual("pending" if "pending at the provider" in result.text else result.status, want)
         self.assertEqual(result.value, "id_1" if want == "done" else None)
 

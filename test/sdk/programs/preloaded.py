@@ -22,6 +22,6 @@ pawl.worker()
 
 
 def application(environ: Any, start_response: Any) -> list[bytes]:
-    result = action.once("preloaded", {}, user="alice", wait=100)
+    result = action.once("preloaded", {}, user="alice", wait=100, check=False)
     start_response("200 OK", [])
     return [json.dumps({"value": result.value, "late_imports": late_imports}).encode()]

@@ -76,7 +76,7 @@ async function obey(command) {
   if (command.do in pawl) return { value: await pawl[command.do]({ concurrency: command.concurrency }) };
   const { number, kind, id, details, user, tenant, wait = 0 } = command;
   running.set(number, new AbortController());
-  const options = { user, tenant, waitMs: wait * 1000, signal: running.get(number).signal };
+  const options = { user, tenant, check: false, waitMs: wait * 1000, signal: running.get(number).signal };
   if (command.compare) options.details = details;
   const grant = command.signed_grant ? { token: command.signed_grant } : { grant: id };
   const args = { ask: [id, details], once: [id, details], execute: [grant, details] }[command.do] ?? [id];

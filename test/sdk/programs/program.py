@@ -110,6 +110,8 @@ def begin(command: Message) -> Any:
         options["wait"] = command["wait"]
     if command.get("compare"):
         options["details"] = command["details"]
+    if do in ("once", "execute") and "check" in Signature.from_callable(Action.once).parameters:
+        options["check"] = False  # the previous release runs this program too
     if do == "execute":
         grant = {"token": command["signed_grant"]} if "signed_grant" in command else {"grant": command["id"]}
         return getattr(actions[name, command["kind"]], method)(command["details"], **grant, **options)

@@ -24,7 +24,7 @@ def new_id() -> str:
 
 
 def once(action: Action, id: str = "", /, **details: Any) -> Result:
-    return action.once(id or new_id(), details, user="alice", wait=TIMEOUT)
+    return action.once(id or new_id(), details, user="alice", wait=TIMEOUT, check=False)
 
 
 class Tests(unittest.TestCase):
@@ -48,7 +48,7 @@ class Tests(unittest.TestCase):
 
     def test_server_names_the_python_argument(self) -> None:
         with self.assertRaisesRegex(Invalid, "name the user with user=$"):
-            self.action(lambda call: "ran").once(new_id(), {})
+            self.action(lambda call: "ran").once(new_id(), {}, check=False)
 
     def test_tls_needs_a_trusted_certificate(self) -> None:
         url = os.environ["TLS_SERVER"]

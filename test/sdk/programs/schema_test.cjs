@@ -6,7 +6,7 @@ const { test } = require("node:test");
 const { Invalid, Pawl, Reused, Unavailable } = require("pawl-client");
 const { declared } = require("./declared.cjs");
 
-const alice = { user: "alice", waitMs: 100_000 };
+const alice = { user: "alice", waitMs: 100_000, check: false };
 const secret = "4111-1111";
 
 function deploy(t, details, options = {}) {

@@ -13,9 +13,9 @@ const actions = [
   pawl.action("c", { details: type({ cents: "number" }), perform: (_, { cents }) => cents.toFixed(), outcome }),
 ];
 for (const action of actions) {
-  await action.once("a", { cents: 1 });
+  await action.once("a", { cents: 1 }, { check: false });
   // @ts-expect-error: the schema has no such field
-  await action.once("a", { amount: 1 });
+  await action.once("a", { amount: 1 }, { check: false });
 }
 const perform = (_: unknown, { amount }: { amount: number }) => amount.toFixed();
 // @ts-expect-error: the function expects another field than the schema has

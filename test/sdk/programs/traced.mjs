@@ -26,7 +26,7 @@ const { PAWL_SERVER, TLS_SERVER, TLS_CERTIFICATE } = process.env;
 for (const options of [{ server: PAWL_SERVER }, { server: TLS_SERVER, tls: { ca: TLS_CERTIFICATE } }]) {
   const pawl = new Pawl(options);
   const action = pawl.action("node.once", { ...declared, perform: () => "ran" });
-  assert.equal((await action.once(randomUUID(), {}, { user: "alice", waitMs: 100_000 })).value, "ran");
+  assert.equal((await action.once(randomUUID(), {}, { user: "alice", waitMs: 100_000, check: false })).value, "ran");
   await pawl.close();
   const urls = exporter.getFinishedSpans().map((span) => span.attributes["url.full"]);
   assert.ok(urls.includes(`${options.server}/v1/tasks`), `the spans have the URLs ${urls}`);

@@ -10,7 +10,7 @@ const dated = pawl.action("a", {
   perform: () => 1n,
   outcome: (n) => new Done({ at: new Date(), cents: [n] }),
 });
-const { value } = await dated.once("a", {});
+const { value } = await dated.once("a", {}, { check: false });
 export const recorded: { at: string; cents: string[] } | undefined = value;
 // @ts-expect-error: a Date is recorded as a string
 value?.at.toISOString();
@@ -27,7 +27,7 @@ const payout = pawl.action("d", {
     if (status === "pending") return new Pending(id);
   },
 });
-const paid = await payout.once("a", { order: "17" });
+const paid = await payout.once("a", { order: "17" }, { check: false });
 export const payoutId: string = paid.status === "done" ? paid.value : "";
 // @ts-expect-error: the value is what Done holds, not the record
 paid.value?.status;
@@ -36,7 +36,7 @@ const awaited = pawl.action("payout.awaited", {
   perform: () => "a",
   outcome: (id) => new Done(Promise.resolve(id)),
 });
-export const awaitedId: string | undefined = (await awaited.once("a", {})).value;
+export const awaitedId: string | undefined = (await awaited.once("a", {}, { check: false })).value;
 // @ts-expect-error: outcome must wrap the result in Done
 pawl.action("e", { details, perform: () => "po_1", outcome: (id: string) => id });
 // @ts-expect-error: a Map isn't plain data
@@ -59,7 +59,7 @@ export const literal: Action<object, { state: "open" }> = pawl.action("c", {
   outcome: (record) => new Done(record),
 });
 export const registry: Action<object, unknown>[] = [tree];
-export const copy = { ...(await tree.once("a", {})) };
+export const copy = { ...(await tree.once("a", {}, { check: false })) };
 export function run<V>(action: Action<object, V>): Promise<Result<V>> {
-  return action.once("a", {});
+  return action.once("a", {}, { check: false });
 }

@@ -20,8 +20,8 @@ async def refund(call: Call, order: str) -> Refund:
     return {"id": order}
 
 
-refund.once("a", {"ordre": "17"})  # type: ignore[typeddict-item]
-if value := refund.once("a", {"order": "17"}).value:
+refund.once("a", {"ordre": "17"}, check=False)  # type: ignore[typeddict-item]
+if value := refund.once("a", {"order": "17"}, check=False).value:
     print(value["id"])
     print(value["di"])  # type: ignore[typeddict-item]
 checked = refund.ask("a", {"order": "17"}, user="alice")
@@ -35,7 +35,7 @@ general: Result[Refund | None] = checked
 # The type parameters are optional.
 untyped = pawl.action("b", outcome=Done)(lambda call, order: order)
 registry: list[Action] = [untyped]
-result: Result = untyped.once("a", {"order": "17"})
+result: Result = untyped.once("a", {"order": "17"}, check=False)
 print(result.value["id"], Result("waiting", "text"), Call("key", 1, "alice", None, 1))
 
 
@@ -43,7 +43,7 @@ def outcome(record: dict[str, str]) -> Done[str] | Refused | None:
     return Done(record["id"]) if record["status"] == "paid" else None
 
 
-payout = pawl.action("c", outcome=outcome)(lambda call: {"id": "po_1"}).once("a", {})
+payout = pawl.action("c", outcome=outcome)(lambda call: {"id": "po_1"}).once("a", {}, check=False)
 if payout.status == "done":
     print(payout.value.upper())
     print(payout.value["id"])  # type: ignore[index]

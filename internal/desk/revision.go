@@ -1,0 +1,111 @@
+package desk
+
+import (
+	"context"
+	"maps"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+)
+
+// prepareRevision returns nil if req may be submitted as revision n of id [A21]. It first withdraws the requester's
+// previous revision, if only that is in the way, and a rule covers the correction.
+func (d *Desk) prepareRevision(ctx context.Context, user User, req *driver.Request, id string, n int) error {
+	target := rules.Target{Use: req.Use, Caller: req.For, Intent: req.Intent}
+	states, err := d.gate.ReadRevisions(ctx, target, id, n)
+	if err != nil {
+		return err
+	}
+	mustWithdraw, err := rules.CheckReplacement(id, n, states)
+	if err != nil || !mustWithdraw {
+		return err
+	}
+	if err := d.checkCanSubmit(req); err != nil {
+		return err
+	}
+	previous := rules.GrantOperationID(d.identity, req.For.Tenant, rules.RevisionName(id, n-1))
+	_, err = d.withdraw(ctx, user, previous, "replaced by the next revision")
+	if err != nil && driver.ReasonOf(err) != rules.ReasonUsed {
+		return err
+	}
+	states, err = d.gate.ReadRevisions(ctx, target, id, n) // a denial or a start can have come first
+	if err != nil {
+		return err
+	}
+	return rules.CheckRevision(id, n, states)
+}
+
+// checkCanSubmit returns the error with which the rules or the handlers would reject a new request.
+func (d *Desk) checkCanSubmit(req *driver.Request) error {
+	if err := d.gate.CheckKindAvailable(req.Intent.Kind, driver.ErrUnavailable); err != nil {
+		return err
+	}
+	if _, err := d.rules().ruleFor(req.Intent); err != nil {
+		return err
+	}
+	return d.gate.CanPerform(req.Intent)
+}
+
+// AddNextRevision sets the NextRevision of r, which was read as revision n of id. It does nothing if n is zero.
+func (d *Desk) AddNextRevision(ctx context.Context, r *Review, id string, n int) {
+	r.NextRevision = n
+	mayBeReplaced := r.NextStep == rules.NextCorrect || r.NextStep == rules.NextStop ||
+		r.Status == rules.RequestWaiting || r.Status == rules.RequestApproved
+	if !mayBeReplaced || r.ID != rules.RevisionName(id, n) { // the name can also be another request's operation ID
+		return
+	}
+	requester := driver.Caller{Principal: r.For, Tenant: r.Tenant, IdentityProvider: r.IdentityProvider}
+	r.NextRevision = d.gate.NextRevision(ctx, requester, r.Kind, id, n)
+}
+
+// omitDeclinedRevisions returns the duplicates of req without its earlier revisions that were declined or never
+// started. An approver needs no warning about those [Q13]. It doesn't change rows.
+func (d *Desk) omitDeclinedRevisions(
+	ctx context.Context, req *driver.Request, rows map[driver.OperationID]driver.Match,
+) (map[driver.OperationID]driver.Match, error) {
+	id, n := rules.SplitRevisionName(req.Use.Name)
+	if n == 1 || rules.IsToolKind(req.Intent.Kind) {
+		return rows, nil
+	}
+	rest := maps.Clone(rows)
+	for earlier := 1; earlier < n; earlier++ {
+		name := rules.RevisionName(id, earlier)
+		asKey := rules.OperationID(d.identity.Secret, driver.Use{Name: name}, req.For)
+		for _, other := range []driver.OperationID{asKey, rules.GrantOperationID(d.identity, req.For.Tenant, name)} {
+			if rows[other].Status != driver.Failed {
+				continue
+			}
+			known, err := d.find(ctx, other)
+			if err != nil {
+				return nil, err
+			}
+			if op := known.Operation; op != nil && rules.WasDeclinedOrNeverStarted(*op) {
+				delete(rest, other)
+			}
+		}
+	}
+	return rest, nil
+}
+
+// GetRevision is Get for revision n of id. With a zero n, it is the same as Get.
+func (d *Desk) GetRevision(ctx context.Context, user User, id string, n int) (Review, error) {
+	if err := rules.CheckRevisionNumber(n); err != nil {
+		return Review{}, err
+	}
+	review, err := d.Get(ctx, user, rules.RevisionName(id, n))
+	if err != nil {
+		return Review{}, err
+	}
+	d.AddNextRevision(ctx, &review, id, n)
+	return review, nil
+}
+
+// NextRevision returns the revision that can follow a request that the user has submitted. It is zero if the request
+// has no revision.
+func (d *Desk) NextRevision(ctx context.Context, user User, input Request) int {
+	user, err := user.validate("")
+	if err != nil {
+		return input.Revision
+	}
+	return d.gate.NextRevision(ctx, user.Caller, input.Intent.Kind, input.ID, input.Revision)
+}

@@ -1,0 +1,39 @@
+// The check option of once and execute, which keeps a job from ignoring an action that hasn't succeeded.
+
+import { Ended, Misconfigured, Unavailable } from "./errors.js";
+import type { Result } from "./result.js";
+
+export interface CheckOptions {
+  /**
+   * With true, the method returns only if the action has succeeded. It throws Unavailable while the action is
+   * unfinished, and otherwise Ended. With false, it returns every result, so read its nextStep.
+   */
+  check: boolean;
+}
+
+/** Calls run, and applies the check to its result. Without the option, it throws Misconfigured instead. */
+export async function runWithCheck<V>(
+  options: CheckOptions | undefined,
+  run: () => Promise<Result<V>>,
+): Promise<Result<V>> {
+  const check = options?.check;
+  if (typeof check !== "boolean") {
+    throw new Misconfigured(
+      "once and execute need check: true, which throws unless the action has succeeded, " +
+        "or check: false, which returns every result as version 1.12 did, for code that reads nextStep",
+    );
+  }
+  const result = await run();
+  if (!check || result.status === "done") return result;
+  // Node prints an error's enumerable properties, and result.text can have the provider's text.
+  throw Object.defineProperty(errorOf(result), "result", { value: result });
+}
+
+function errorOf(result: Result): Error {
+  const state = `its reason is ${result.reason}, and the next step is ${result.nextStep}`;
+  if (result.status !== "refused") {
+    return new Unavailable(`the action may have happened, or still can; retry the call with the same ID; ${state}`);
+  }
+  if (result.newIdSafe) return new Ended(`the action has ended, and nothing happened; ${state}`);
+  return new Ended(`the action has ended without a success, but it may have happened; ${state}`);
+}

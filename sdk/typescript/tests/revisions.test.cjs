@@ -1,0 +1,80 @@
+// The check option, the next step, and revisions.
+
+const assert = require("node:assert/strict");
+const { test } = require("node:test");
+const { inspect } = require("node:util");
+const { Ended, Invalid, NotSent, Pawl, Pending, Refused, Reused, Unavailable } = require("pawl-client");
+const { TemporaryServer } = require("pawl-client/testing");
+const { declared } = require("./support.cjs");
+
+async function setUp(t, options) {
+  const pawl = new Pawl();
+  const calls = [];
+  const errors = {
+    declined: new Refused("no_funds", { providerId: "re_0" }),
+    down: new NotSent(),
+    slow: new Pending("re_2"),
+  };
+  const perform = (_, { amount }) => {
+    calls.push(amount);
+    if (errors[amount]) throw errors[amount];
+    return "re_1";
+  };
+  const refund = pawl.action("refund.create", { ...declared, perform });
+  const server = await TemporaryServer.start(pawl, options);
+  t.after(() => server.close());
+  const once = (id, amount, more) => refund.once(id, { amount }, { user: "shop", check: false, ...more });
+  return { refund, server, calls, once };
+}
+
+test("check is required, and returns only a success", async (t) => {
+  const { refund, server, calls, once } = await setUp(t);
+  const missing = { name: "Misconfigured", message: /check: false/ };
+  await assert.rejects(refund.once("a", { amount: "1" }), missing);
+  await assert.rejects(refund.execute({ grant: "a" }, { amount: "1" }, { user: "shop" }), missing);
+  assert.deepEqual(calls, []);
+
+  const check = true;
+  assert.equal((await once("a", "1", { check })).nextStep, "done");
+  const ended = await once("b", "declined", { check }).catch((error) => error);
+  assert.ok(ended instanceof Ended);
+  const { nextStep, declineCode, providerId } = ended.result;
+  assert.deepEqual([nextStep, declineCode, providerId], ["correct", "no_funds", "re_0"]);
+  assert.doesNotMatch(inspect(ended), /no_funds/);
+  await assert.rejects(once("c", "down", { check }), Unavailable);
+  const { result } = await once("d", "slow", { check }).catch((error) => error);
+  assert.deepEqual([result.nextStep, result.pending, result.providerId], ["retry", true, "re_2"]);
+  await server.losingOutcomes(() => once("e", "1"));
+  await server.resolve("e", { succeeded: false });
+  await assert.rejects(once("e", "1", { check }), { name: "Ended", message: /may have happened/ });
+});
+
+test("a correction follows only a decline", async (t) => {
+  const { refund, calls, once } = await setUp(t);
+  assert.equal((await once("a", "declined", { revision: 1 })).nextRevision, 2);
+  for (const revision of [0, 3, 201, "2"]) await assert.rejects(once("a", "1", { revision }), Invalid);
+  assert.equal((await once("a", "1", { revision: 2 })).nextRevision, 2);
+  for (const revision of [1, 2, 3]) await assert.rejects(once("a", "2", { revision }), { name: "Reused", revision: 2 });
+  assert.equal((await refund.status("a", { user: "shop", revision: 2 })).value, "re_1");
+  await assert.rejects(refund.execute({ grant: "a" }, {}, { check: false, revision: 1 }), Invalid);
+  assert.deepEqual(calls, ["declined", "1"]);
+});
+
+test("a request replaces its previous revision", async (t) => {
+  const { refund, server } = await setUp(t, { approvals: [{ kind: "refund.create" }] });
+  const stepOf = ({ nextStep, nextRevision }) => `${nextStep} ${nextRevision}`;
+  const ask = (revision) => refund.ask("a", { amount: `${revision}` }, { user: "alice", revision }).then(stepOf);
+  assert.deepEqual([await ask(1), await ask(2)], ["retry 2", "retry 3"]);
+  assert.equal(stepOf(await refund.withdraw("a", { user: "alice", revision: 2 })), "stop 3");
+  await ask(3);
+  await server.deny("a/3");
+  assert.equal(await ask(3), "stop 3");
+});
+
+test("the test server can give each caller its own keys", async (t) => {
+  const shared = await setUp(t);
+  await shared.once("a", "1");
+  await assert.rejects(shared.once("a", "1", { user: "sms" }), Reused);
+  const { once } = await setUp(t, { keysPerCaller: ["refund.create"] });
+  for (const user of ["mail", "sms"]) assert.equal((await once("a", "1", { user })).status, "done");
+});

@@ -1,0 +1,9 @@
+// Runs an action that would get its call permit with the admission, on a server of the previous release.
+
+import { Pawl } from "pawl-client";
+import { declared } from "./declared.cjs";
+
+const pawl = new Pawl();
+const action = pawl.action("refund.create", { ...declared, find() {}, perform: () => console.log("called") });
+await action.once("node", {}, { user: "shop", check: false }).catch((error) => console.log(String(error)));
+await pawl.close();
