@@ -63,11 +63,11 @@ func newHoldersRequest(claims []driver.Claim, add func(claim int, holder driver.
 	for i, c := range claims {
 		records[i] = claimRecord{
 			Index: i, Tenant: c.Tenant, Kind: c.Kind, Name: c.Name,
-			Hash: hex.EncodeToString(c.Hash[:]), Own: uuid.UUID(c.Own), Request: uuid.UUID(c.Request),
+			Hash: hex.EncodeToString(c.Hash[:]), Own: c.Own, Request: c.Request,
 		}
 	}
 	text, _ := json.Marshal(records) // strings and numbers can't fail
-	r := &rowRequest{name: "find_holders", outageClass: driver.ErrUnavailable, id: driver.OperationID(uuid.New())}
+	r := &rowRequest{name: "find_holders", outageClass: driver.ErrUnavailable, id: uuid.New()}
 	r.args = []any{(*[16]byte)(&r.id), new(string(text))}
 	r.readColumns = func(row columns) {
 		const indexSize = 2

@@ -158,7 +158,8 @@ func CheckRevision(id string, n int, states []RevisionState) error {
 	case missing != 0:
 		return driver.Errorf(driver.ErrInvalid,
 			"revision %d of %s started nothing, because the store has no revision %d; unless you skipped that number, "+
-				"have an operator check it, because it may have run before a restore or a purge", n, Quoted(id), missing)
+				"have an operator check it, because it may have run before a restore or a purge",
+			n, Quoted(id), missing)
 	}
 	return nil
 }

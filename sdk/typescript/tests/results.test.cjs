@@ -68,7 +68,7 @@ test("a result is decoded whenever it is JSON", () => {
 });
 
 test("a bare ID keeps every character", () => {
-  const read = (result) => fromOperation({ id: "1", status: "succeeded", result }).value;
+  const read = (result) => fromOperation({ id: "1", status: "succeeded", next_step: "done", result }).value;
   for (const text of ["123456789012345678901", "9007199254740993", "1e5", "12e345", "1.10", "-0", "007", "42", "4.5"]) {
     assert.equal(String(read(text)), text);
   }

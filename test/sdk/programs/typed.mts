@@ -63,3 +63,7 @@ export const copy = { ...(await tree.once("a", {}, { check: false })) };
 export function run<V>(action: Action<object, V>): Promise<Result<V>> {
   return action.once("a", {}, { check: false });
 }
+
+// @ts-expect-error: check is required
+await payout.once("a", { order: "17" }, { user: "shop" });
+export const checked: "done" = (await payout.once("a", { order: "17" }, { check: true })).status;

@@ -20,7 +20,9 @@ async def refund(call: Call, order: str) -> Refund:
     return {"id": order}
 
 
-refund.once("a", {"ordre": "17"}, check=False)  # type: ignore[typeddict-item]
+refund.once("a", {"ordre": "17"}, check=False)  # type: ignore[call-overload]
+refund.once("a", {"order": "17"})  # type: ignore[call-overload]
+print(refund.once("a", {"order": "17"}, check=True).value["id"])
 if value := refund.once("a", {"order": "17"}, check=False).value:
     print(value["id"])
     print(value["di"])  # type: ignore[typeddict-item]

@@ -60,7 +60,7 @@ func randomFile(r *rand.Rand) modelFile {
 func randomFlaw(r *rand.Rand) string {
 	flaws := []string{
 		"people: [",
-		"log_levle: info",
+		"log_lvl: info",
 		"log_level: loud",
 		"signing_keys: missing.keys",
 		"console: {tokens: true}",
