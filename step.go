@@ -2,7 +2,7 @@ package pawl
 
 import "github.com/pawl-go/pawl/internal/rules"
 
-// Step says what an application does after a result. Repeating the same request is safe after every step, and is how
+// Step says what an application does after a result. Retrying the same request is safe after every step, and is how
 // the application learns how an investigation has ended.
 type Step string
 
@@ -10,7 +10,7 @@ type Step string
 const (
 	// StepDone means that the action has succeeded. Report that.
 	StepDone Step = "done"
-	// StepRetry means that the action is waiting, held, running, or pending. Repeat the same request later.
+	// StepRetry means that the action is waiting, held, running, or pending. Retry the same request later.
 	StepRetry Step = "retry"
 	// StepCorrect means that the provider has declined the action, or that it never started. Offer a correction, as the
 	// next [Request.Revision].

@@ -150,7 +150,7 @@ func CheckRevision(id string, n int, states []RevisionState) error {
 	case own >= RevisionOpen, own != RevisionUnused && last == n:
 		return nil
 	case live != 0:
-		return superseded(id, n, live, "has taken effect, or still can")
+		return superseded(id, n, live, "has taken effect, still can, or is another user's request")
 	case last > n:
 		return superseded(id, n, last, "has replaced it")
 	case stopped != 0:

@@ -5,5 +5,7 @@ import { declared } from "./declared.cjs";
 
 const pawl = new Pawl();
 const action = pawl.action("refund.create", { ...declared, find() {}, perform: () => console.log("called") });
-await action.once("node", {}, { user: "shop", check: false }).catch((error) => console.log(String(error)));
+for (const revision of [undefined, 1]) {
+  await action.once("node", {}, { user: "shop", revision, check: false }).catch((error) => console.log(String(error)));
+}
 await pawl.close();

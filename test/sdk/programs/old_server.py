@@ -3,7 +3,8 @@
 from pawl_client import Done, Pawl, Unavailable
 
 action = Pawl().action("refund.create", find=lambda call: None, outcome=Done)(lambda call: print("called"))
-try:
-    action.once("python", {}, user="shop", check=False)
-except Unavailable as error:
-    print("Unavailable:", error)
+for revision in None, 1:
+    try:
+        action.once("python", {}, user="shop", revision=revision, check=False)
+    except Unavailable as error:
+        print("Unavailable:", error)
