@@ -63,3 +63,12 @@ func TestMigrationBehindABackupBlocksNoInstance(t *testing.T) {
 	s := p.open(t, Options{})
 	mustAdmit(t, s, claimedOp(s, "shop"))
 }
+
+func TestMigrationAsksAgainAfterChangingOnlyMeta(t *testing.T) { // [A20]
+	p := newestFixture(t)
+	s := p.open(t, Options{KeysPerCaller: []string{keyedOp(p.open(t, Options{})).Intent.Kind}})
+	mustAdmit(t, s, claimedOp(s, "email"))
+	mustAdmit(t, s, claimedOp(s, "sms"))
+	p.exec(t, "ALTER TABLE @@.operations DROP claims, DROP no_effect; UPDATE @@.meta SET keys_per_caller = '{}'")
+	wantError(t, Migrate(t.Context(), p.dsn, &Options{Schema: p.schema}), driver.ErrMisconfigured, "sms")
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
@@ -194,5 +195,35 @@ func TestRandomRevisionsPayTwiceOnlyWithAnAlert(t *testing.T) { // [A21]
 	}
 	if paidOnce < 100 || paidTwice == 0 {
 		t.Errorf("the test covers too little: %d orders were paid, and %d of them twice", paidOnce, paidTwice)
+	}
+}
+
+// A countingStore counts the reads that a revision can add.
+type countingStore struct {
+	driver.Store
+	reads int
+}
+
+func (s *countingStore) Holders(ctx context.Context, claims []driver.Claim) ([][]driver.OperationID, error) {
+	s.reads++
+	return s.Store.Holders(ctx, claims)
+}
+
+func (s *countingStore) Find(ctx context.Context, id driver.OperationID) (driver.Known, error) {
+	s.reads++
+	return s.Store.Find(ctx, id)
+}
+
+func TestFirstRevisionAddsOneRead(t *testing.T) { // [A21]
+	store := &countingStore{Store: enginetest.Open(t, enginetest.Memory.NewURL(t))}
+	config := &pawl.Config{Passive: true, Logger: discardLogger()}
+	gate := must.Value(pawl.New(t.Context(), store, config, pawl.Handle(&orderGate{})))
+	defer gate.Close()
+	for revision, want := range []int{0, 1} {
+		store.reads = 0
+		must.Value(gate.Execute(t.Context(), revisionOf("shop", fmt.Sprint("order-", revision), revision, "x")))
+		if store.reads != want {
+			t.Errorf("with the revision %d, a key takes %d reads, want %d", revision, store.reads, want)
+		}
 	}
 }
