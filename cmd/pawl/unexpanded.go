@@ -7,10 +7,10 @@ import (
 )
 
 // unexpanded matches what a shell or the command date should have replaced. It spares a $ after a letter, as in
-// MSSQL$PROD, and a % that starts a word or an encoded byte, as in 20%YEARLY and %F0.
+// MSSQL$PROD and V_$SESSION, and a % that starts a word or an encoded byte, as in 20%YEARLY and %F0.
 var unexpanded = regexp.MustCompile("`" + // a command substitution
 	`|\$[({]` + // another one, or a variable
-	`|(^|[-_/:.])\$[A-Z_][A-Z0-9_]+$` + // a final variable without braces
+	`|(^|[-/:.]|[a-z0-9]_)\$[A-Z_][A-Z0-9_]+$` + // a final variable without braces
 	`|%[YF](T%|[^A-Za-z0-9]|$)`) // a date format
 
 // checkExpanded returns ErrInvalid if a key or a grant's ID has a part that no shell has expanded, as in systemd's
