@@ -57,7 +57,7 @@ func sqliteFaults(t *testing.T) (*monitoredStore, []fault) {
 			"DROP TRIGGER mine"),
 		bySQL("upgrade Pawl",
 			"UPDATE pawl_meta SET timings = json_set(timings, '$.Version', 99)",
-			"UPDATE pawl_meta SET timings = json_set(timings, '$.Version', 5)"),
+			"UPDATE pawl_meta SET timings = json_set(timings, '$.Version', 6)"),
 		bySQL("has moved",
 			"UPDATE pawl_meta SET timings = json_set(timings, '$.MovedTo', 'elsewhere')",
 			"UPDATE pawl_meta SET timings = json_remove(timings, '$.MovedTo')"),
