@@ -36,7 +36,8 @@ def ask(user: str, thread: str, turn: str, call_id: str | None, account: str, am
     except Invalid as error:
         if credit.status(id, user=user):  # A proxy can reject a call for a request that exists.
             raise
-        return Result("refused", f"Nothing happened: {error}")  # The model can correct its arguments.
+        # The model can correct its arguments.
+        return Result("refused", f"Nothing happened: {error}", next_step="correct")
 
 
 def is_final(result: Result) -> bool:

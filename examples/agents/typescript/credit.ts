@@ -36,7 +36,8 @@ export async function ask(turn: Turn, callId: string, { account, amount }: Credi
   } catch (error) {
     // A proxy can reject a call for a request that exists.
     if (!(error instanceof Invalid) || (await credit.status(id, { user: turn.user }))) throw error;
-    return { status: "refused", text: `Nothing happened: ${error.message}` }; // The model can correct its arguments.
+    // The model can correct its arguments.
+    return { status: "refused", nextStep: "correct", text: `Nothing happened: ${error.message}` };
   }
 }
 
