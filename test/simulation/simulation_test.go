@@ -60,7 +60,7 @@ func TestEveryEntryPointCompletesOrders(t *testing.T) {
 		}
 	}
 	simulate := newSimulator(t)
-	for seed := uint64(1); seed < 1000 && len(missing) > 0; seed++ {
+	for seed := uint64(1); seed < 5000 && len(missing) > 0; seed++ { // the rarest has about 4 in 1,000 seeds
 		w := simulate(seed)
 		for _, o := range w.orders {
 			completed := o.sawSuccess != nil && o.sawSuccess.name != lastProcess

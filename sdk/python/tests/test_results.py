@@ -71,7 +71,9 @@ class ResultsTest(ServerTestCase):
             self.assertEqual(
                 str(from_operation({"id": "1", "status": "succeeded", "next_step": "done", "result": text}).value), text
             )
-        self.assertEqual(from_operation({"id": "1", "status": "succeeded", "result": "42"}).value, 42)
+        self.assertEqual(
+            from_operation({"id": "1", "status": "succeeded", "next_step": "done", "result": "42"}).value, 42
+        )
         numbers = ("5e-05", "0.00005", "-1.5e-07", "1e-7", "1e-10", "1e+16", "1.5e+21", "-0.0", "0.0001")
         for text in (*numbers, "5e-5", "5e-005", "0.000050", "0.0000001", "1e+5", "1700000000.123400"):
             value = from_operation({"id": "1", "status": "succeeded", "next_step": "done", "result": text}).value
