@@ -88,3 +88,13 @@ func TestOnlyAStoredNumberSplitsAName(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectlyIssuedGrantBlocksOtherRevisions(t *testing.T) { // [A21]
+	target := Target{Use: driver.Use{Issuer: "pawl", Name: "refund-17/2"}}
+	first := RevisionRecord{
+		Known: driver.Known{Grant: &driver.Grant{}}, Use: driver.Use{Issuer: "pawl", Name: "refund-17"},
+	}
+	if state := (View{}).RevisionState(target, first); state != RevisionLive {
+		t.Errorf("its state is %v", state)
+	}
+}
