@@ -120,6 +120,7 @@ func checkErase(f *fixture) {
 	op := f.change(input.ID, func(op *driver.Operation, now time.Time) {
 		op.Status, op.Result, op.Reason, op.SettledBy, op.SettledAt = driver.Succeeded, []byte("credit-9"),
 			"said Añá", "Bob", now
+		op.NoEffect = true
 	})
 	entry := driver.Entry{
 		Number: 1, At: op.CreatedAt, Type: "observation", Source: "webhook",

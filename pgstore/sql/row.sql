@@ -6,7 +6,7 @@
 -- the fencing token of the latest permit, and entries counts the log entries.
 o.id, o.issuer, o.namespace, o.name, o.kind, o.details, o.identity_provider, o.tenant, o.principal, o.scopes, o.generation,
 o.created_at, o.grant_expiry, o.call_by, o.status, o.result, o.reason, o.settled_at, o.settled_by, o.fence, o.owned_since,
-o.lease_until, o.recover_at, o.takeovers, o.standing, o.permitted, o.marks, o.entries, o.erased
+o.lease_until, o.recover_at, o.takeovers, o.standing, o.permitted, o.marks, o.entries, o.erased, o.no_effect::integer
 
 -- name: part_locked_operation
 -- The columns of an operation, and whether its kind is paused [H1].

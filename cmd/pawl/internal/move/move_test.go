@@ -94,6 +94,11 @@ func TestMoveKeepsUnusualValues(t *testing.T) {
 		f.settle(f.file, erased, []byte("secret"))
 		must.Succeed(f, f.file.Erase(t.Context(), erased.ID, make([]byte, 64)))
 		f.admit(f.file, newOperation(f.file, "unsettled"))
+		confirmed := f.admit(f.file, newOperation(f.file, "no effect"))
+		confirmed.NoEffect = true
+		must.Succeed(f, f.file.Change(t.Context(), confirmed.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+			return driver.Change{Write: true, Next: confirmed}, nil
+		}))
 		epoch, err := f.file.RaiseEpoch(t.Context())
 		must.Succeed(f, err)
 		before := f.operations(f.file)
