@@ -1,9 +1,14 @@
 package main
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/sqlitestore"
 )
 
 // sampleID is the operation ID that the runbooks show.
@@ -64,4 +69,18 @@ func TestManual_ResolveRunbookRecordsEachOutcome(t *testing.T) {
 	id = escalate("ticket-43")
 	followFor(id, "failed --reason", true)
 	followFor(id, "--may-still-run", false)
+
+	id = escalate("ticket-44")
+	d.runFailing("pawl resolve "+id+" failed --no-effect --reason hasty", "ask the provider again in")
+	d.backdateLastAttempts(id)
+	followFor(id, "--no-effect", false)
+}
+
+// backdateLastAttempts lets an operator rule out an effect of these operations in pawl.db.
+func (d *deployment) backdateLastAttempts(ids ...string) {
+	store := must.Value(sqlitestore.Open(d.Context(), filepath.Join(d.dir, "pawl.db"), nil))
+	defer store.Close()
+	for _, id := range ids {
+		enginetest.BackdateLastAttempt(d.T, store, id)
+	}
 }

@@ -90,8 +90,17 @@ async Task<TaskOutcome> LookUp(PawlTask task)
 
 static async Task<TaskOutcome?> ReadCall(HttpResponseMessage response)
 {
-    if ((int)response.StatusCode is 401 or 429) // only if the provider documents them as not processed
-        return new() { Status = TaskOutcomeStatus.Not_sent, Reason = $"billing returned {(int)response.StatusCode}" };
+    var status = (int)response.StatusCode;
+    if (status is 401 or 429) // only if the provider documents them as not processed
+    {
+        var unsent = new TaskOutcome { Status = TaskOutcomeStatus.Not_sent, Reason = $"billing returned {status}" };
+        if (status == 429)
+        {
+            unsent.Try_later = true;
+            unsent.Retry_after_ms = (long?)response.Headers.RetryAfter?.Delta?.TotalMilliseconds;
+        }
+        return unsent;
+    }
     return await ReadCredit(response);
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/examples/handler/internal/queue"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/memstore"
@@ -33,7 +34,7 @@ func work(ctx context.Context, gate *pawl.Gate, request pawl.Request, order Orde
 		}
 		step, err := pawl.StepOf(op, err)
 		isSoftDecline := op.DeclineCode == "insufficient_funds"
-		canRepeat := step == pawl.StepCorrect && (op.NeverStarted || isSoftDecline) &&
+		canRepeat := step == pawl.StepCorrect && (op.NeverStarted || op.NoEffect || isSoftDecline) &&
 			request.Revision < op.NextRevision && op.NextRevision <= maxRevisions
 		switch {
 		case err != nil:
@@ -111,7 +112,7 @@ func TestJobFollowsTheRefundsStatus(t *testing.T) {
 	for last := range results {
 		for _, first := range []string{last, "pending"} {
 			p, url := newProvider(t, first, last)
-			gate := pawltest.NewGate(t, nil, pawl.Handle(Payments{client: newClient(url)}))
+			gate := pawltest.NewGate(t, nil, pawl.Handle(newPayments(url)))
 			request := pawl.Request{
 				Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "shop"},
 				Intent: Refund{Order: "17", Amount: "25.00"},
@@ -131,5 +132,26 @@ func TestJobFollowsTheRefundsStatus(t *testing.T) {
 				t.Errorf("%s, then %s: %d refunds", first, last, n)
 			}
 		}
+	}
+}
+
+func TestJobWaitsForAnInvestigationAndThenMovesOn(t *testing.T) {
+	h := &scripted{outcomes: []pawl.Outcome{{}, pawl.Succeeded("re_1")}, calls: map[string]bool{}}
+	gate := pawltest.NewGate(t, nil, pawl.Handle(h))
+	request := pawl.Request{
+		Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "shop"}, Intent: Refund{Order: "17"},
+	}
+	order := Order{MarkRefunded: func(string) error { return nil }, StillNeedsRefund: func() bool { return true }}
+	for range 3 {
+		if err := work(t.Context(), gate.Gate, request, order); !errors.Is(err, queue.ErrSnoozed) {
+			t.Fatalf("during the investigation, got %v", err)
+		}
+		gate.Advance(time.Hour)
+	}
+	lost, _ := gate.Status(t.Context(), request)
+	confirmation := admin.Resolution{NoEffect: true, By: "olga", Reason: "the provider's ticket 7"}
+	must.Value(admin.Resolve(t.Context(), gate.Store(), lost.ID, confirmation))
+	if err := work(t.Context(), gate.Gate, request, order); err != nil || len(h.calls) != 2 {
+		t.Errorf("got %v after %d revisions", err, len(h.calls))
 	}
 }

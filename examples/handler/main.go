@@ -28,7 +28,16 @@ type Refund struct {
 func (Refund) Kind() string { return "refund.create" }
 
 // Payments is the handler: the code that performs a refund.
-type Payments struct{ client payments.Client }
+type Payments struct {
+	client payments.Client
+	// isWanted reads your own records. It reports whether the order still needs a refund of this amount.
+	isWanted func(context.Context, Refund) (bool, error)
+}
+
+func newPayments(url string) Payments {
+	always := func(context.Context, Refund) (bool, error) { return true, nil }
+	return Payments{client: newClient(url), isWanted: always}
+}
 
 // newClient returns a client that never resends a refund. The default http.Client does, which can pay twice.
 func newClient(url string) payments.Client {
@@ -40,6 +49,14 @@ func newClient(url string) payments.Client {
 
 // Perform makes one call to the provider.
 func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcome, error) {
+	// After a rate limit or a pause, this can run a day after the request.
+	wanted, err := p.isWanted(ctx, c.Intent)
+	if err != nil {
+		return pawl.NotSent("couldn't read the order"), nil
+	}
+	if !wanted { // return Failed instead, unless Timings declares that the provider deduplicates
+		return pawl.NotSent("the refund is no longer wanted"), nil
+	}
 	r, err := p.client.CreateRefund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)
 	if errors.Is(err, payments.ErrDeclined) {
 		return pawl.Failed("declined"), nil
@@ -48,8 +65,12 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if errors.Is(err, idempotency.ErrNotSent) {
 		return pawl.NotSent("no connection"), nil
 	}
-	if errors.Is(err, payments.ErrUnauthorized) || errors.Is(err, payments.ErrRateLimited) {
-		return pawl.NotSent(err.Error()), nil // only if the provider documents them as not processed
+	// Keep the next two checks only if the provider documents 401 and 429 as not processed.
+	if errors.Is(err, payments.ErrUnauthorized) {
+		return pawl.NotSent("the API key was rejected"), nil
+	}
+	if limit, ok := errors.AsType[payments.RateLimitError](err); ok {
+		return pawl.TryLater("rate limit", limit.RetryAfter), nil
 	}
 	if err != nil {
 		return pawl.Outcome{}, err
@@ -119,7 +140,7 @@ func run(ctx context.Context, url string, refund Refund) (pawl.Operation, error)
 			log.Printf("operation %s: the %s failed: %v", e.Operation, e.Type, e.Err)
 		}
 	}
-	payer := pawl.Handle(Payments{client: newClient(url)})
+	payer := pawl.Handle(newPayments(url))
 	gate, err := pawl.New(ctx, store, &pawl.Config{OnEvent: logErrors}, payer)
 	if err != nil {
 		return pawl.Operation{}, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/examples/handler/internal/payments"
@@ -71,7 +73,7 @@ func runSuite(t *testing.T, firstStatus, laterStatus string) {
 		p, url := newProvider(t, firstStatus, laterStatus)
 		return pawltest.Subject{
 			Handler: func(network *pawltest.Network) pawl.Handler {
-				return pawl.Handle(Payments{client: newClient(network.URL(url))})
+				return pawl.Handle(newPayments(network.URL(url)))
 			},
 			Intent:  Refund{Order: "17", Amount: "25.00"},
 			Refused: Refund{Order: "17", Amount: "0.00"},
@@ -102,5 +104,22 @@ func TestRunRefundsOnlyValidOrders(t *testing.T) {
 	op, err := run(t.Context(), url, Refund{Order: "17", Amount: "25.00"})
 	if err != nil || op.Result != "re_1" {
 		t.Errorf("got %+v, %v", op, err)
+	}
+}
+
+func TestDelayedRefundIsSentOnlyIfItIsStillWanted(t *testing.T) {
+	p, url := newProvider(t, "succeeded", "succeeded")
+	handler := newPayments(url)
+	handler.isWanted = func(context.Context, Refund) (bool, error) { return false, nil }
+	gate := pawltest.NewGate(t, nil, pawl.Handle(handler))
+	request := pawl.Request{
+		Under: pawl.Key("refund-17"), Caller: pawl.Caller{Principal: "shop"},
+		Intent: Refund{Order: "17", Amount: "25.00"},
+	}
+	_, _ = gate.Execute(t.Context(), request)
+	gate.Advance(25 * time.Hour)
+	op, _ := gate.Status(t.Context(), request)
+	if n, _ := p.count(); n != 0 || !op.NeverStarted {
+		t.Errorf("got %+v after %d refunds", op, n)
 	}
 }

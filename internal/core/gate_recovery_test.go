@@ -417,7 +417,7 @@ func TestWaitBlocksUntilAnOperatorResolves(t *testing.T) {
 			_, err := p.Wait(w.Context(), r)
 			waited <- err
 		}()
-		time.Sleep(10 * time.Minute)
+		time.Sleep(20 * time.Minute)
 		synctest.Wait() // a lookup that is due now must not find the credit below
 		if status := w.row(op.ID).Status; status != driver.NeedsReconciliation || len(waited) > 0 {
 			w.Errorf("the operation is %v, and %d waits have ended", status, len(waited))

@@ -184,9 +184,8 @@ func TestDeadlinesCountFromAHeldActionsFirstCall(t *testing.T) { // [H2, G5, G9]
 		"a pause and a breaker":     {pausedFor: time.Hour, kind: timings.Kind{PauseAfter: 5}},
 		"an open breaker":           {limitedFor: time.Hour, kind: timings.Kind{PauseAfter: 1}},
 	} {
-		usual := timings.Timings{}.Filled().For(timings.Kind{CallWindow: tt.kind.CallWindow})
 		for lookups, earliest := range map[string]time.Duration{
-			"late record": 0, "no record": usual.ExecutionLease, "errors": usual.CallWindow,
+			"late record": 0, "no record": 10 * time.Minute, "errors": 10 * time.Minute,
 		} {
 			scenario(t, func(w *fixture) {
 				provider := &lostResponse{lookups: lookups, opensAt: time.Now().Add(tt.pausedFor + tt.limitedFor)}

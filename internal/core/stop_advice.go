@@ -16,8 +16,8 @@ func cancelCommand(operationID string) string {
 func DescribeNotStopped(op driver.Operation) string {
 	switch {
 	case rules.IsUnsent(op):
-		return "the action wasn't stopped; it hasn't been sent yet, and can still run unless an operator stops it " +
-			"with: " + cancelCommand(op.ID.String())
+		return "the action wasn't stopped; it hasn't been sent yet, and can still run, even a day later, " +
+			"unless an operator stops it with: " + cancelCommand(op.ID.String())
 	case op.Status.Settled():
 		return fmt.Sprintf("its operation %s already has the outcome %s", op.ID, op.Status)
 	}

@@ -11,7 +11,7 @@ import (
 
 // Limits of a throttle.
 const (
-	maxThrottle  = time.Hour
+	maxThrottle  = rules.MaxRetryAfter
 	maxDoublings = 6
 	// rampPeriod is how long the rate stays limited after the wait. It exceeds maxUnsentDelay, so that it covers the
 	// operations that the limit itself has postponed.
@@ -102,6 +102,6 @@ func (o *owner) postponeIfThrottled(ctx context.Context) bool {
 	}
 	o.postponed = true
 	reason := cmp.Or(o.op.Reason, "calls of this kind are paused at the provider's request")
-	o.saveOutcomeWithRetry(ctx, rules.Outcome{Type: rules.OutcomeNotSent, Reason: reason, RetryAfter: delay})
+	o.saveOutcomeWithRetry(ctx, rules.TryLater(reason, delay))
 	return true
 }

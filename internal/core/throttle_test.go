@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 func TestCallsResumeGraduallyAfterAThrottle(t *testing.T) { // [G6]
@@ -35,7 +36,7 @@ func TestCallsResumeGraduallyAfterAThrottle(t *testing.T) { // [G6]
 func TestLookupAfterTheCallWindowWaitsForTheWholeThrottle(t *testing.T) {
 	op := driver.Operation{Status: driver.Unknown, Permits: 1, CallBy: time.Unix(1, 0), OwnedSince: time.Unix(2, 0)}
 	outcome := rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: maxThrottle}
-	if got := recoveryDelayAfter(op, outcome, time.Minute); got < maxThrottle {
+	if got := recoveryDelayAfter(op, outcome, rules.Inputs{Timings: &timings.Timings{}}); got < maxThrottle {
 		t.Errorf("recovery waits for %v", got)
 	}
 }

@@ -75,7 +75,7 @@ func OperationColumns() []string {
 		"principal", "tenant", "identity_provider",
 		"created_at", "settled_at", "settled_by", "result", "result_base64", "reason",
 		"duplicate_suspected", "erased", "details", "amount", "currency", "canceled_unsent", "new_id_safe",
-		"claim",
+		"claim", "no_effect",
 	}
 }
 
@@ -110,7 +110,7 @@ func WriteOperations(
 				escapeCell(o.Reason),
 				strings.Join(o.DuplicateSuspected, "; "), strconv.FormatBool(o.Erased), formatDetailsCell(o.Details),
 				formatAmountCell(o.Amount), escapeCell(o.Currency), strconv.FormatBool(o.CanceledUnsent),
-				strconv.FormatBool(o.NewIDSafe), escapeCell(o.Claim),
+				strconv.FormatBool(o.NewIDSafe), escapeCell(o.Claim), strconv.FormatBool(o.NoEffect),
 			})
 		}
 		if err := table.writePage(rows); err != nil || page.Next == "" {

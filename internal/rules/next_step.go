@@ -54,20 +54,21 @@ func NextStepAfterError(err error) string {
 	return ""
 }
 
-// Facts are the parts of an operation's reason that programs need. pawl.Operation documents them.
+// Facts are the parts of an operation's state and reason that programs need. pawl.Operation documents them.
 type Facts struct {
 	DeclineCode, ProviderID string
 	Pending, NeverStarted   bool
+	NoEffect                bool
 }
 
 var codeSuffix = regexp.MustCompile(` \(code ([\w.-]{1,64})\)$`) // see WithCode
 
-// FactsOf returns the facts in op's reason. An operator's text, or that of an unsent attempt, never passes for one.
+// FactsOf returns the facts about op. An operator's text, or that of an unsent attempt, never passes for one.
 func FactsOf(op driver.Operation) (f Facts) {
 	reason := ReasonForCaller(op)
 	switch {
 	case reason == "" || op.SettledBy != "":
-		return f
+		return Facts{NoEffect: HasConfirmedNoEffect(op)}
 	case HasNeverStarted(op):
 		return Facts{NeverStarted: true}
 	case op.Permits == 0:

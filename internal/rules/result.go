@@ -3,9 +3,12 @@ package rules
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/pawl-go/pawl/driver"
 )
 
 // This file decides whether two results describe the same record at the provider [M4]. An application often returns
@@ -27,6 +30,33 @@ func sameResult(a, b []byte) bool {
 		}
 	}
 	return resultHasOwnID(b, first[".id"]) || resultHasOwnID(a, second[".id"])
+}
+
+// namesNoRecord reports whether a result of the operation id is empty, or has only placeholders. A placeholder is that
+// ID, which an action without a record returns, or the text that replaces a value that isn't data.
+func namesNoRecord(id driver.OperationID, result []byte) bool {
+	var isPlaceholder func(value any) bool
+	isPlaceholder = func(value any) bool {
+		switch v := value.(type) {
+		case string:
+			return v == id.String() || isUnrecorded(v)
+		case []any:
+			return len(v) > 0 && !slices.ContainsFunc(v, func(item any) bool { return !isPlaceholder(item) })
+		case map[string]any:
+			return isPlaceholder(slices.Collect(maps.Values(v)))
+		}
+		return false
+	}
+	var value any
+	if json.Unmarshal(result, &value) != nil {
+		value = string(result)
+	}
+	return len(result) == 0 || isPlaceholder(value)
+}
+
+// isUnrecorded reports whether text stands for a value that a client couldn't record.
+func isUnrecorded(text string) bool {
+	return text == UnencodableResult || strings.HasPrefix(text, notRecordedPrefix) && strings.HasSuffix(text, ">")
 }
 
 // identifies reports whether id is the given result, or one of its identifiers.
@@ -95,7 +125,7 @@ func collectIdentifiers(found map[string]string, path string, value any, isAlone
 	case string:
 		text = v
 	}
-	if text != "" && (isAlone || isIdentifierName(path) || prefixedID.MatchString(text)) {
+	if text != "" && !isUnrecorded(text) && (isAlone || isIdentifierName(path) || prefixedID.MatchString(text)) {
 		found[path] = text
 	}
 }

@@ -150,7 +150,8 @@ func CheckRevision(id string, n int, states []RevisionState) error {
 	case own >= RevisionOpen, own != RevisionUnused && last == n:
 		return nil
 	case live != 0:
-		return superseded(id, n, live, "has taken effect, still can, or is another user's request")
+		return superseded(id, n, live, "has taken effect, is another user's request, or can still run, "+
+			"even a day later; once it is admitted, only pawl cancel stops it, and only if it is unsent")
 	case last > n:
 		return superseded(id, n, last, "has replaced it")
 	case stopped != 0:

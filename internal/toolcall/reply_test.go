@@ -149,3 +149,13 @@ func TestBlockedStatusRouteIsNamed(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestAgentIsToldToStopAtTheLimitOfWaitingRequests(t *testing.T) { // [Q10]
+	withFixture(t, func(w *fixture) {
+		w.setRules(approvals.Rule{Kind: "mcp.credit", MaxWaiting: 1})
+		w.call("waiting", "credit", `{"amount":"100"}`)
+		second := w.try("credit", `{"amount":"200"}`)
+		w.wantText(second.text, "can't be submitted for approval, and started nothing", "its limit")
+		w.wantNoText(second.text, "Call this tool again")
+	})
+}

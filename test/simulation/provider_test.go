@@ -30,6 +30,8 @@ type providerTraits struct {
 	notSentPercent int           // how many calls get "try later"
 	callInterval   time.Duration // its rate limit accepts one call in this time, also after the faults
 	pauseAfter     int           // the kind's setting
+
+	reportsRateLimit bool // its handler reports TryLater instead of NotSent
 }
 
 const (
@@ -49,6 +51,8 @@ func chooseProviderTraits(r *random) providerTraits {
 		notSentPercent: pick(r, 0, 10, 50),
 		callInterval:   pick(r, 0, 0, 0, 30*time.Second),
 		pauseAfter:     pick(r, 0, 0, 0, 1, 2),
+
+		reportsRateLimit: r.chance(30),
 	}
 }
 
@@ -115,7 +119,12 @@ func (p *process) callProvider(ctx context.Context, id driver.OperationID, detai
 	if w.providerDown.isActive() || w.faultChance(w.scenario.provider.notSentPercent) || !w.passRateLimit() {
 		w.logf(o.name, "the provider responds with \"try later\"")
 		w.withLock(func() { o.sentCalls-- })
-		return rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: pick(w.rng, 0, 0, 20*time.Second)}, nil
+		retryAfter := pick(w.rng, 0, 0, 20*time.Second)
+		if w.scenario.provider.reportsRateLimit {
+			w.withLock(func() { w.sawRateLimit = true })
+			return rules.TryLater("rate limit", retryAfter), nil
+		}
+		return rules.Outcome{Type: rules.OutcomeNotSent, RetryAfter: retryAfter}, nil
 	}
 	f := w.chooseProviderFault()
 	if w.scenario.suspensions && w.faultChance(15) {

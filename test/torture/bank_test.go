@@ -18,6 +18,7 @@ const (
 	losesCall     bankBehavior = "loses the call"
 	losesResponse bankBehavior = "loses the response"
 	isLate        bankBehavior = "performs it after a lookup found nothing"
+	limitsRate    bankBehavior = "rejects it with a rate limit"
 )
 
 // bankRecords are the bank's records of one order.
@@ -26,16 +27,18 @@ type bankRecords struct {
 	calls    int
 	credits  []string
 	declined bool
+	limited  bool // The rate limit has rejected a call, which calls doesn't count.
 	delayed  bool // The first call is still in flight.
 }
 
 // BankRequest is a call to the bank.
 type BankRequest struct{ Account, Key string }
 
-// Receipt is the bank's response. The zero value says that the bank has no such call.
+// Receipt is the bank's response. The zero value says that a lookup didn't find the call.
 type Receipt struct {
 	Credit   string
 	Declined bool
+	Limited  bool
 }
 
 // Bank is the provider, as one instance reaches it. It runs in the test's process, which no fault touches.
@@ -60,6 +63,11 @@ func (b Bank) Create(s BankRequest, r *Receipt) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.bank == limitsRate && !o.records.limited {
+		o.records.limited, r.Limited = true, true
+		b.caller.run.count("calls that met a rate limit", 1)
+		return nil
+	}
 	o.records.key = cmp.Or(o.records.key, s.Key)
 	o.records.calls++
 	first, outcome := o.records.calls == 1, succeeded
@@ -76,7 +84,7 @@ func (b Bank) Create(s BankRequest, r *Receipt) error {
 	*r = o.records.receipt()
 	o.history = append(o.history,
 		event{perform, o.age(), o.age(), b.caller.name, Answer{State: outcome, Text: r.Credit}})
-	if first && o.bank != performs && o.bank != declines {
+	if first && o.bank != performs && o.bank != declines && o.bank != limitsRate {
 		return errLost
 	}
 	return nil

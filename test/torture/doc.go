@@ -95,6 +95,8 @@
 //     Threats: kills, suspensions, clock jumps, delayed calls.
 //   - Recovery (E1, E6): each operation settles, or requires manual reconciliation for a stated reason. Threats: kills,
 //     lost responses, callers that disconnect.
+//   - Rate limits and confirmations (G6, X6): an action runs once after TryLater, and no confirmation of no effect is
+//     lost. Threats: kills, failovers, lost responses.
 //   - An operator's pause (H1, H2): no provider call for an order that began during it; each held action runs
 //     afterward. Threats: failovers, power failures, cached settings.
 //   - Purge (P1, P3): no row disappears early, and no grant runs after it was purged. Threats: purges during all

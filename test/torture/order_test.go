@@ -43,6 +43,7 @@ const (
 	dedupKind   = "credit.kept"      // The bank deduplicates by idempotency key, and the handler declares that.
 	noDedupKind = "credit.forgotten" // The bank performs each call.
 	noFindKind  = "credit.blind"     // The same, and the handler has no Find.
+	limitedKind = "credit.limited"   // The same as noDedupKind. Its rate limit would hold up any other orders.
 	ledgerKind  = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
 )
 
@@ -55,6 +56,7 @@ const (
 	revoke    verb = "revoke"
 	observe   verb = "observe" // reports the bank's credit, as a webhook does
 	readStore verb = "look"    // reads the store
+	confirm   verb = "confirm" // records that a lost call had no effect
 	perform   verb = "perform" // an instance's call arrives at the bank
 )
 
@@ -133,6 +135,9 @@ func newOrder(seed, number uint64) *order {
 		o.Key, o.Kind, o.steps = false, approvalKind, approvalSteps(rng)
 	} else if o.Kind != ledgerKind && percent(2) {
 		o.Key, o.Kind, o.steps = false, quotaKind, quotaSteps(rng)
+	}
+	if number%2000 == 100 && !o.needsApproval() { // A gate then sends only one such order a second.
+		o.Kind, o.bank = limitedKind, limitsRate
 	}
 	if o.bank != performs || percent(4) {
 		o.steps = append(o.steps, []verb{observe, readStore, execute}[rng.IntN(2):])

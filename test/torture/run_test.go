@@ -186,6 +186,7 @@ func (r *run) audit(o *order) {
 			r.callThrottled(o, readStore, oldestAge)
 		}
 		if s := a.State; s != open && (s != granted || !o.needsApproval() || o.age() > retention) {
+			r.confirmIfLost(o, a)
 			return
 		}
 		time.Sleep(500 * time.Millisecond)
@@ -212,8 +213,8 @@ func (r *run) callWithRetry(o *order, v verb, turn int, until time.Duration) Ans
 			q.Timeout = time.Duration(o.randomInt(20)) * time.Millisecond
 		}
 		in := r.instances[turn%2]
-		if r.client != nil && r.client.inFlight.Load() < 16 && v != readStore && o.Kind != ledgerKind &&
-			o.randomInt(16) == 0 {
+		if r.client != nil && r.client.inFlight.Load() < 16 && v != readStore && v != confirm &&
+			o.Kind != ledgerKind && o.randomInt(16) == 0 {
 			in = r.client // While its server is down, the client would hold up all callers.
 		}
 		if a := in.ask(o, q); a.State != unanswered {

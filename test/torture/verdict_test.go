@@ -56,7 +56,9 @@ func (o *order) verdict() (found []string) {
 	for _, e := range o.history {
 		reportIf(ranTwice, e.Rows > 1)
 		reportIf(revokedRan, e.State == revoked && o.records.calls+last.Rows > 0)
-		reportIf(falseFailure, e.State == failed && !o.records.declined && o.uncalledRecord() == nil)
+		reportIf(falseFailure, e.State == failed && !o.records.declined && o.uncalledRecord() == nil &&
+			!o.wasConfirmed())
+		reportIf(lost, e.State == failed && e.Record != nil && o.wasConfirmed() && !e.Record.Row.NoEffect) // [X6]
 		// [Q5]
 		reportIf(unapprovedRan, o.needsApproval() && o.Kind != quotaKind && e.verb == perform && !o.approvedBefore(e))
 		reportIf(falseDuplicate, e.Marked)
@@ -147,6 +149,8 @@ func (o *order) transitions(e event) []transition {
 		write = transition{from: granted, to: revoked}
 	case observe:
 		write = transition{from: open, to: succeeded}
+	case confirm:
+		write = transition{from: open, to: failed}
 	case perform: // The admission comes before the call [A3], and the outcome after it.
 		if seen == used {
 			return []transition{reads(used)}

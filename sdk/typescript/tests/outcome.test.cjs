@@ -138,3 +138,9 @@ test("instanceof accepts another copy's classes, and nothing else", () => {
     }
   }
 });
+
+test("a Found with an unknown status is an error", async () => {
+  const { outcome } = await runFind(new first.Found({ amount: 5 }, 1, { status: "failed" }), declared.outcome);
+  assert.equal(outcome.status, "error");
+  assert.match(outcome.reason, /"refused"/);
+});

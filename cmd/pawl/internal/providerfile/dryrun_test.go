@@ -36,14 +36,14 @@ func TestDryRunReportsEachScenario(t *testing.T) {
 		providersDir + "stripe-refund-currency.yaml": start + "call lookup call succeeded 1" + lookups + later + pending + "; check failed 0",
 		providersDir + "resend-email.yaml":           start + "call call succeeded 1; call call succeeded 1" + later,
 		// This file compares no details.
-		providersDir + "github-issue.yaml": start + "call lookup needs_reconciliation 0" +
+		providersDir + "github-issue.yaml": start + "call lookup lookup needs_reconciliation 0" +
 			strings.TrimSuffix(lookups, "; call lookup conflict 1") + "; call failed 0" + later,
 		onlyWebhook:                           unresolved + "; call failed 0; call needs_reconciliation 0; " + unresolved + "; " + unresolved,
 		errorInBody:                           start + "call needs_reconciliation 0; call needs_reconciliation 1; call failed 0" + later,
-		plainCheck:                            start + "call lookup needs_reconciliation 0" + lookups,
+		plainCheck:                            start + "call lookup lookup needs_reconciliation 0" + lookups,
 		payPalFile:                            start + "call call succeeded 1; call call succeeded 1" + later + byID,
-		twilioFile:                            start + "call lookup needs_reconciliation 0" + lookups + later + byID,
-		writeEdited(t):                        start + "call lookup needs_reconciliation 0" + lookups,
+		twilioFile:                            start + "call lookup lookup needs_reconciliation 0" + lookups + later + byID,
+		writeEdited(t):                        start + "call lookup lookup needs_reconciliation 0" + lookups,
 		writeEdited(t, "lookup:", "#lookup:"): start + "call needs_reconciliation 0; call needs_reconciliation 1",
 	} {
 		p := loadWithServer(t, path, func(http.ResponseWriter, *http.Request) {

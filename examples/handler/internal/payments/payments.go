@@ -8,15 +8,23 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
+	"time"
 )
 
 // Errors for definite responses from the provider. Any other error can leave the outcome unknown.
 var (
 	ErrDeclined     = errors.New("the refund was declined")
 	ErrUnauthorized = errors.New("the API key was rejected")
-	ErrRateLimited  = errors.New("the rate limit was exceeded")
 	ErrNotFound     = errors.New("no refund has this key")
 )
+
+// A RateLimitError means that the provider's rate limit has rejected the request.
+type RateLimitError struct {
+	RetryAfter time.Duration // zero if the provider requests no delay
+}
+
+func (RateLimitError) Error() string { return "the rate limit was exceeded" }
 
 // Refund is a refund as the provider records it.
 type Refund struct{ ID, Order, Amount, Status string }
@@ -61,7 +69,8 @@ func (c Client) send(ctx context.Context, method, key string, body []byte) (r Re
 	case http.StatusUnauthorized:
 		return r, ErrUnauthorized
 	case http.StatusTooManyRequests:
-		return r, ErrRateLimited
+		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After")) // zero if it is missing
+		return r, RateLimitError{RetryAfter: time.Duration(seconds) * time.Second}
 	case http.StatusNotFound:
 		return r, ErrNotFound
 	}

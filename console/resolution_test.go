@@ -1,0 +1,20 @@
+package console_test
+
+import (
+	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+)
+
+func TestOperatorRecordsTheProvidersConfirmation(t *testing.T) { // [X6]
+	s := newSite(t).withSampleData()
+	bob := s.signIn("bob")
+	form := bob.get("operations/{lost}/failed").wantText(200, "You can't choose this now", "ask the provider again in")
+	form.submit("reason", "ticket 7", "may_still_run", "no").wantText(409, "Not recorded", "a call can still arrive")
+
+	enginetest.BackdateLastAttempt(t, s.store, s.ids["lost"])
+	form = bob.get("operations/{lost}/failed").wantText(200, "The provider confirms", "!You can't choose this now")
+	form.submit("reason", "ticket 7").wantText(409, "Not recorded") // neither answer is preselected
+	form.submit("reason", "ticket 7", "may_still_run", "no").
+		wantText(200, "This didn't happen", "bob recorded it as failed.", "the provider confirmed no effect: ticket 7")
+}

@@ -1,0 +1,130 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+)
+
+// This file decides which outcomes an operator can record.
+
+// A Resolution is an outcome that an operator records manually.
+type Resolution struct {
+	Outcome Outcome // succeeded or failed
+	By      string
+	Reason  string
+	// MayStillRun acknowledges that a suspended process could still call the provider, which no amount of waiting rules
+	// out. It is required to record a failure while a call permit is outstanding.
+	MayStillRun bool
+	// NoEffect replaces MayStillRun if the provider has confirmed that no call had an effect, or can have one. A new ID
+	// is then safe [X6]. It changes nothing for an unsent operation.
+	NoEffect bool
+}
+
+// These are the causes of the rejections of [Resolve] whose next step depends on the operator's interface.
+var (
+	ErrAttemptInProgress = errors.New("has an attempt under an active lease, and a call in progress can't be canceled")
+	ErrMayStillRun       = errors.New("may have been called, and the call can still arrive")
+)
+
+// Resolve returns the change for an operator's resolution, or ErrInvalid if its outcome isn't final, or its fields
+// contradict each other.
+//
+// It returns ErrRefused while the lease is active, if a failure requires MayStillRun, if op's record rules out
+// NoEffect, or if op is already settled. As an exception, an operator can correct a failure to a success, which marks
+// op as a suspected duplicate.
+func Resolve(op driver.Operation, r Resolution, now time.Time) (driver.Change, error) {
+	reject := func(cause error) (driver.Change, error) {
+		return driver.Change{}, &driver.Error{
+			Class: driver.ErrRefused, Reason: ReasonNotResolvable, Cause: cause,
+			Text: fmt.Sprintf("operation %s %v", op.ID, cause),
+		}
+	}
+	switch {
+	case r.Outcome.Type != OutcomeSucceeded && r.Outcome.Type != OutcomeFailed:
+		return driver.Change{}, driver.Errorf(driver.ErrInvalid, "a resolution must be succeeded or failed")
+	case r.NoEffect && (r.MayStillRun || r.Outcome.Type != OutcomeFailed):
+		return driver.Change{}, driver.Errorf(driver.ErrInvalid,
+			"a call without an effect hasn't succeeded, and can't still run; record only one of these")
+	case op.Status.Settled() && !(op.Status == driver.Failed && r.Outcome.Type == OutcomeSucceeded):
+		return reject(fmt.Errorf("already has the outcome %s", op.Status))
+	case now.Before(op.LeaseUntil) && r.Outcome.Type == OutcomeFailed && op.Status.Open():
+		return reject(ErrAttemptInProgress)
+	case now.Before(op.LeaseUntil):
+		return reject(fmt.Errorf("can still be running under an active lease; resolve it in %v",
+			op.LeaseUntil.Sub(now).Round(time.Second)))
+	case r.Outcome.Type == OutcomeFailed && op.Permits > 0 && !r.MayStillRun && !r.NoEffect:
+		return reject(ErrMayStillRun)
+	}
+	isConfirmed := r.NoEffect && !IsUnsent(op)
+	if isConfirmed {
+		if err := CheckNoEffect(op, now); err != nil {
+			return reject(err)
+		}
+	}
+	c := changeBuilder{next: op, now: now}
+	if op.Status == driver.Failed {
+		c.addMark(driver.Contradicted)
+	}
+	if IsImported(op) && op.Erased != nil { // an erasure would skip the row, and so couldn't remove the reason
+		r.Reason = ""
+	}
+	out := r.Outcome
+	if out.Type == OutcomeFailed {
+		out.Reason = QuoteIfNeverStarted(r.Reason)
+	}
+	c.setFinalStatus(out)
+	c.next.SettledBy, c.next.NoEffect = r.By, isConfirmed
+	endWindowIfUnsent(&c.next, now)
+	logged := Outcome{Type: out.Type, Reason: r.Reason}
+	if isConfirmed { // a late success clears the field, and the log then still shows what the operator has recorded
+		logged.Reason = truncateUTF8(appendCause("the provider confirmed no effect", r.Reason), MaxReason)
+	}
+	c.addEntry(driver.Entry{Type: EntryResolution, Source: r.By}, logged, EffectApplied)
+	return c.build(), nil
+}
+
+// minQuietPeriod is how long after the end of an operation's last attempt an operator can't rule out an effect. A call
+// can wait in a proxy or in the provider's queue.
+const minQuietPeriod = 10 * time.Minute
+
+// CheckNoEffect returns why an operator can't record that the calls of an unsettled operation had no effect, or nil.
+// The text continues a sentence about the operation.
+func CheckNoEffect(op driver.Operation, now time.Time) error {
+	// The call window doesn't matter here, because it bounds only the start of a call.
+	left := op.LeaseUntil.Add(minQuietPeriod).Sub(now)
+	switch {
+	case op.Marks != 0:
+		return errors.New("has a reported success, so an effect can't be ruled out")
+	case HasAssumedCalls(op) || IsImported(op) || op.Permits == 0:
+		return errors.New("can have calls that this store hasn't recorded, as after a restore or an import, " +
+			"so an effect can't be ruled out")
+	// An escalation replaces the reason. If it then shows "pending" again, the provider has reported that since.
+	case op.Status.Open() && AwaitsProvider(op.Reason), strings.HasPrefix(op.Reason, pendingPrefix):
+		return errors.New("is pending at its provider, so it can still take effect")
+	case left > 0:
+		return fmt.Errorf("had an attempt in the last %v minutes, so a call can still arrive; "+
+			"unless another attempt follows, ask the provider again in %v",
+			minQuietPeriod.Minutes(), max(left.Round(time.Second), time.Second))
+	}
+	return nil
+}
+
+// HasConfirmedNoEffect reports whether an operator has failed op with the provider's confirmation. Older versions
+// don't clear the field when a late success replaces that failure.
+func HasConfirmedNoEffect(op driver.Operation) bool { return op.NoEffect && op.Status == driver.Failed }
+
+// doubtConfirmation marks op if owner reports an unknown outcome of its call only after an operator has confirmed that
+// the call had no effect. Its process was then still running, and can have sent the call after that confirmation [X6].
+func (c *changeBuilder) doubtConfirmation(owner Owner, out Outcome) {
+	if out.Type != OutcomeUnknown || !HasConfirmedNoEffect(c.next) || !owner.HoldsPermit(c.next) {
+		return
+	}
+	if c.addMark(driver.Contradicted) {
+		entry := driver.Entry{Type: EntryReport, Fence: owner.Fence, Source: "owner"}
+		c.addEntry(entry, out.redactIfErased(c.next), effectContradicted)
+	}
+}

@@ -1,0 +1,158 @@
+package rules_test
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/must"
+)
+
+// lostCall returns an escalated operation whose first owner has never reported, and that owner. Its last attempt ended
+// at startTime, and its call window before that.
+func lostCall() (driver.Operation, rules.Owner) {
+	op := driver.Operation{
+		Status: driver.NeedsReconciliation, Reason: "lost", Fence: 2, Takeovers: 1, Permits: 1, Permitted: 1,
+		CreatedAt: startTime.Add(-time.Hour), CallBy: startTime.Add(-50 * time.Minute),
+		OwnedSince: startTime.Add(-20 * time.Minute), LeaseUntil: startTime,
+	}
+	return op, rules.Owner{Fence: 1, Since: op.CreatedAt}
+}
+
+func confirmation() rules.Resolution {
+	return rules.Resolution{
+		Outcome: rules.Outcome{Type: rules.OutcomeFailed}, By: "olga", Reason: "ticket 7", NoEffect: true,
+	}
+}
+
+func TestNoEffectIsRejectedWhileTheRecordShowsDoubt(t *testing.T) { // [X6]
+	pending := rules.WithProviderID(rules.PendingReason(""), "re_1")
+	type operation = driver.Operation
+	for name, c := range map[string]struct {
+		change func(*operation)
+		after  time.Duration
+		want   string
+	}{
+		"a recent attempt": {after: 10*time.Minute - time.Second, want: "again in 1s"},
+		"pending":          {change: func(o *operation) { o.Status, o.Reason = driver.Unknown, pending }, want: "pending"},
+		"accepted, and a failed lookup": {
+			change: func(o *operation) { o.Status, o.Reason = driver.Unknown, rules.WithProviderID("no answer", "re_1") },
+			want:   "pending",
+		},
+		"pending after its escalation": {change: func(o *operation) { o.Reason = pending }, want: "pending"},
+		"a conflict": {
+			change: func(o *operation) { o.Status, o.Marks = driver.Conflict, driver.Mismatched },
+			want:   "reported success",
+		},
+		"a restore":               {change: func(o *operation) { o.Permits += driver.ManyPermits }, want: "restore"},
+		"a call without a permit": {change: func(o *operation) { o.Permits = 0 }, want: "hasn't recorded"},
+		"an import": {
+			change: func(o *operation) {
+				listed := rules.Listed{Status: driver.Unknown}
+				*o = rules.Import(&driver.Identity{}, driver.Known{Now: startTime}, listed, "olga").Next
+			},
+			want: "import",
+		},
+		"an earlier failure": {
+			change: func(o *operation) { o.Status, o.SettledBy = driver.Failed, "olga" },
+			want:   "already has the outcome",
+		},
+	} {
+		op, _ := lostCall()
+		if c.change != nil {
+			c.change(&op)
+		}
+		change, err := rules.Resolve(op, confirmation(), startTime.Add(cmp.Or(c.after, time.Hour)))
+		if change.Write || driver.ClassOf(err) != driver.ErrRefused || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestNoEffectContradictsTheOtherAnswers(t *testing.T) {
+	op, _ := lostCall()
+	success, doubt := confirmation(), confirmation()
+	success.Outcome.Type, doubt.MayStillRun = rules.OutcomeSucceeded, true
+	for _, r := range []rules.Resolution{success, doubt} {
+		if _, err := rules.Resolve(op, r, startTime.Add(time.Hour)); driver.ClassOf(err) != driver.ErrInvalid {
+			t.Errorf("%+v: got %v", r, err)
+		}
+	}
+}
+
+func TestNoEffectAllowsACorrection(t *testing.T) { // [X6]
+	for _, reason := range []string{"lost", rules.WithProviderID("no webhook has told its outcome", "re_1")} {
+		op, _ := lostCall()
+		op.Reason = reason
+		change := must.Value(rules.Resolve(op, confirmation(), startTime.Add(10*time.Minute)))
+		op = change.Next
+		if rules.NextStep(op, false) != rules.NextCorrect || rules.FactsOf(op) != (rules.Facts{NoEffect: true}) ||
+			rules.CanceledUnsent(op) || op.Permits != 1 || op.SettledBy != "olga" {
+			t.Errorf("got %+v", op)
+		}
+		if rules.WasDeclinedOrNeverStarted(op) {
+			t.Error("the approver of the next revision gets no warning")
+		}
+		if e := change.Entries[0]; e.Source != "olga" || e.Reason != "the provider confirmed no effect: ticket 7" {
+			t.Errorf("the log has %+v", e)
+		}
+	}
+}
+
+func TestNoEffectChangesNothingForAnUnsentAction(t *testing.T) { // [X6]
+	unsent := driver.Operation{Status: driver.Admitted, LeaseUntil: startTime}
+	op := must.Value(rules.Resolve(unsent, confirmation(), startTime)).Next
+	if op.NoEffect || rules.NextStep(op, false) != rules.NextStop {
+		t.Errorf("got %+v", op)
+	}
+}
+
+func TestLateReportContradictsNoEffect(t *testing.T) { // [X6]
+	lost, first := lostCall()
+	now := startTime.Add(time.Hour)
+	confirmed := must.Value(rules.Resolve(lost, confirmation(), now)).Next
+	report := func(owner rules.Owner, out rules.Outcome) driver.Change {
+		change, _ := rules.Report(confirmed, owner, out, 0, now)
+		return change
+	}
+	observe := func(out rules.Outcome) driver.Change {
+		return rules.Observe(confirmed, rules.Observation{Outcome: out}, true, now)
+	}
+	escalation, _ := rules.Escalate(confirmed, first, "the command was killed", now)
+	for name, c := range map[string]struct {
+		change      driver.Change
+		contradicts bool
+	}{
+		"a webhook's success":     {change: observe(rules.Outcome{Type: rules.OutcomeSucceeded}), contradicts: true},
+		"a webhook's pending":     {change: observe(rules.Pending("re_1", "")), contradicts: true},
+		"the caller's timeout":    {change: report(first, rules.Outcome{Reason: "timeout"}), contradicts: true},
+		"the caller's escalation": {change: escalation, contradicts: true},
+		"a webhook's failure":     {change: observe(rules.Outcome{Type: rules.OutcomeFailed})},
+		"the caller's not sent":   {change: report(first, rules.Outcome{Type: rules.OutcomeNotSent})},
+		"another owner's lookup":  {change: report(rules.OwnerOf(lost), rules.Outcome{Reason: "no answer"})},
+	} {
+		op := confirmed
+		if c.change.Write {
+			op = c.change.Next
+		}
+		if rules.NewIDSafe(op) == c.contradicts || (op.Marks != 0) != c.contradicts ||
+			op.NoEffect != (op.Status == driver.Failed) {
+			t.Errorf("%s: got %+v", name, op)
+		}
+	}
+}
+
+func TestImportKeepsNoEffectWithoutTrustingIt(t *testing.T) { // [X6]
+	listed := rules.Listed{
+		Status: driver.Failed, NoEffect: true, SettledBy: "olga", CreatedAt: startTime, SettledAt: startTime,
+	}
+	for name, stored := range map[string]*driver.Operation{"lost": nil, "unsent": {Status: driver.Admitted}} {
+		known := driver.Known{Operation: stored, Now: startTime.Add(time.Hour)}
+		if op := rules.Import(&driver.Identity{}, known, listed, "ida").Next; !op.NoEffect || rules.NewIDSafe(op) {
+			t.Errorf("%s: got %+v", name, op)
+		}
+	}
+}
