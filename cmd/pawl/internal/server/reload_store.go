@@ -19,10 +19,8 @@ import (
 
 // completeReloads completes the latest reload, and each one that the channel reread reports, until ctx is done. It
 // retries after an error. It logs the result of a signal, and any later result that differs.
-func (p *process) completeReloads(ctx context.Context, afterSignal bool, reread <-chan struct{}) {
-	signaled := p.current()
-	p.completing.Lock() // the previous call has been canceled, but can still be waiting for the store
-	defer p.completing.Unlock()
+// signaled is that reload's snapshot. Calls must not overlap.
+func (p *process) completeReloads(ctx context.Context, signaled *snapshot, afterSignal bool, reread <-chan struct{}) {
 	logged := reloadResult{}
 	for mustLog := afterSignal; ; mustLog = false {
 		storeErr := p.completeReload(ctx)
