@@ -2,17 +2,19 @@ package console_test
 
 import (
 	"testing"
+	"time"
 
-	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/api"
 )
 
 func TestOperatorRecordsTheProvidersConfirmation(t *testing.T) { // [X6]
-	s := newSite(t).withSampleData()
+	s := newSite(t)
+	s.run("key", "lost", refund("19.40"), api.NeedsReconciliation)
 	bob := s.signIn("bob")
 	form := bob.get("operations/{lost}/failed").wantText(200, "You can't choose this now", "ask the provider again in")
 	form.submit("reason", "ticket 7", "may_still_run", "no").wantText(409, "Not recorded", "a call can still arrive")
 
-	enginetest.BackdateLastAttempt(t, s.store, s.ids["lost"])
+	s.clock.Advance(10 * time.Minute)
 	form = bob.get("operations/{lost}/failed").wantText(200, "The provider confirms", "!You can't choose this now")
 	form.submit("reason", "ticket 7").wantText(409, "Not recorded") // neither answer is preselected
 	form.submit("reason", "ticket 7", "may_still_run", "no").

@@ -204,3 +204,22 @@ func TestLaggingLookupNeedsNoOperator(t *testing.T) { // [G5]
 		}
 	})
 }
+
+func TestPendingActionKeepsItsWindowWhileLookupsFail(t *testing.T) { // [G5]
+	for _, providerID := range []string{"re_1", ""} {
+		scenario(t, func(f *fixture) {
+			w := f.serveTasks(timings.Kind{CallWindow: 24 * time.Hour})
+			w.report(w.admit("a", ""), rules.Pending(providerID, ""))
+			for range 3 {
+				task := w.recoverAfter(time.Hour)[0]
+				if task.Overdue {
+					w.Errorf("with the ID %q, it is overdue: %s", providerID, task.Operation.Reason)
+				}
+				w.report(task, rules.Outcome{Reason: "the provider didn't answer a lookup"})
+			}
+			if !w.recoverAfter(21 * time.Hour)[0].Overdue {
+				w.Errorf("with the ID %q, it isn't overdue after its window", providerID)
+			}
+		})
+	}
+}

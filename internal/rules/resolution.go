@@ -3,7 +3,6 @@ package rules
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
@@ -102,15 +101,22 @@ func CheckNoEffect(op driver.Operation, now time.Time) error {
 	case HasAssumedCalls(op) || IsImported(op) || op.Permits == 0:
 		return errors.New("can have calls that this store hasn't recorded, as after a restore or an import, " +
 			"so an effect can't be ruled out")
-	// An escalation replaces the reason. If it then shows "pending" again, the provider has reported that since.
-	case op.Status.Open() && AwaitsProvider(op.Reason), strings.HasPrefix(op.Reason, pendingPrefix):
-		return errors.New("is pending at its provider, so it can still take effect")
+	case AwaitsProvider(op.Reason):
+		return errors.New("is pending at its provider, so it can still take effect; " +
+			"a lookup or a webhook must report how the provider's record has ended")
 	case left > 0:
 		return fmt.Errorf("had an attempt in the last %v minutes, so a call can still arrive; "+
 			"unless another attempt follows, ask the provider again in %v",
 			minQuietPeriod.Minutes(), max(left.Round(time.Second), time.Second))
 	}
 	return nil
+}
+
+// HasUnreportedCall reports whether a process may have a call of the unsettled op on which it hasn't reported. If that
+// process is only suspended, it can still send the call. The row shows this only for the latest of several calls.
+func HasUnreportedCall(op driver.Operation) bool {
+	hasReported := op.Permitted == 0 || op.Permitted == op.Fence && !IsOwned(op) // an escalation leaves Permitted set
+	return !op.Status.Settled() && (op.Permits > 1 || op.Permits == 1 && !hasReported)
 }
 
 // HasConfirmedNoEffect reports whether an operator has failed op with the provider's confirmation. Older versions

@@ -43,6 +43,10 @@ func TestNoEffectIsRejectedWhileTheRecordShowsDoubt(t *testing.T) { // [X6]
 			want:   "pending",
 		},
 		"pending after its escalation": {change: func(o *operation) { o.Reason = pending }, want: "pending"},
+		"accepted, and escalated without a webhook": {
+			change: func(o *operation) { o.Reason = rules.WithProviderID("no webhook", "re_1") },
+			want:   "pending",
+		},
 		"a conflict": {
 			change: func(o *operation) { o.Status, o.Marks = driver.Conflict, driver.Mismatched },
 			want:   "reported success",
@@ -84,20 +88,46 @@ func TestNoEffectContradictsTheOtherAnswers(t *testing.T) {
 }
 
 func TestNoEffectAllowsACorrection(t *testing.T) { // [X6]
-	for _, reason := range []string{"lost", rules.WithProviderID("no webhook has told its outcome", "re_1")} {
-		op, _ := lostCall()
-		op.Reason = reason
-		change := must.Value(rules.Resolve(op, confirmation(), startTime.Add(10*time.Minute)))
-		op = change.Next
-		if rules.NextStep(op, false) != rules.NextCorrect || rules.FactsOf(op) != (rules.Facts{NoEffect: true}) ||
-			rules.CanceledUnsent(op) || op.Permits != 1 || op.SettledBy != "olga" {
-			t.Errorf("got %+v", op)
-		}
-		if rules.WasDeclinedOrNeverStarted(op) {
-			t.Error("the approver of the next revision gets no warning")
-		}
-		if e := change.Entries[0]; e.Source != "olga" || e.Reason != "the provider confirmed no effect: ticket 7" {
-			t.Errorf("the log has %+v", e)
+	op, _ := lostCall()
+	change := must.Value(rules.Resolve(op, confirmation(), startTime.Add(10*time.Minute)))
+	op = change.Next
+	if rules.NextStep(op, false) != rules.NextCorrect || rules.FactsOf(op) != (rules.Facts{NoEffect: true}) ||
+		rules.CanceledUnsent(op) || op.Permits != 1 || op.SettledBy != "olga" {
+		t.Errorf("got %+v", op)
+	}
+	if rules.WasDeclinedOrNeverStarted(op) {
+		t.Error("the approver of the next revision gets no warning")
+	}
+	if e := change.Entries[0]; e.Source != "olga" || e.Reason != "the provider confirmed no effect: ticket 7" {
+		t.Errorf("the log has %+v", e)
+	}
+}
+
+func TestOnlyTheCallersOwnReportCounts(t *testing.T) { // [X6]
+	leaseEnd := startTime.Add(time.Minute)
+	calling := driver.Operation{
+		Status: driver.Admitted, Fence: 1, Permits: 1, Permitted: 1, LeaseUntil: leaseEnd, RecoverAt: leaseEnd,
+	}
+	report := func(op driver.Operation) driver.Operation {
+		return must.Value(rules.Report(op, rules.OwnerOf(op), rules.Outcome{Reason: "lost"}, time.Second, leaseEnd)).Next
+	}
+	takenOver := must.Value(rules.TakeOver(calling, time.Minute, "recovery", leaseEnd)).Next
+	escalated := must.Value(rules.Escalate(calling, rules.OwnerOf(calling), "lost", startTime)).Next
+	retried := report(calling)
+	retried.Permits++
+	for name, c := range map[string]struct {
+		op   driver.Operation
+		want bool
+	}{
+		"during the call":        {op: calling, want: true},
+		"after another's lookup": {op: report(takenOver), want: true},
+		"after several calls":    {op: retried, want: true},
+		"after its report":       {op: report(calling)},
+		"after its escalation":   {op: escalated},
+		"before any call permit": {op: driver.Operation{Status: driver.Admitted, Fence: 1}},
+	} {
+		if got := rules.HasUnreportedCall(c.op); got != c.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

@@ -220,5 +220,9 @@ func UnknownOutcome(r approvals.Review, flags string) string {
 	return "\n" + wrapWords("Unknown outcome: ", "  | ", escape(fmt.Sprintf("%s: %q", id, reason)), width) +
 		Sprintf("  To see the call:    pawl approvals %s%s\n", id, flags) +
 		Sprintf("  If it took effect:  pawl resolve %s succeeded --reason TEXT%s\n", id, flags) +
-		Sprintf("  If it didn't:       pawl resolve %s failed --may-still-run --reason TEXT%s\n", id, flags)
+		Sprintf("  If it didn't:       pawl resolve %s failed --may-still-run --reason TEXT%s\n", id, flags) +
+		"  " + NoEffectAdvice + "\n"
 }
+
+// NoEffectAdvice follows a suggested command with --may-still-run, after which no new ID is safe.
+const NoEffectAdvice = "If it certainly had no effect, wait ten minutes, and use --no-effect instead."
