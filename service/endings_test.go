@@ -41,7 +41,8 @@ func TestOperatorConfirmsNoEffect(t *testing.T) { // [X6]
 	id, report := s.startTask("k")
 	report(200, `{"status":"needs_reconciliation","reason":"lost"}`)
 	route := "POST /v1/operations/" + id + "/resolution"
-	const confirmation = `{"outcome":{"status":"failed"},"reason":"ticket 7","caller":{"principal":"olga"},"no_effect":true`
+	const confirmation = `{"outcome":{"status":"failed"},"reason":"ticket 7",` +
+		`"caller":{"principal":"olga"},"no_effect":true`
 	s.want(409, rootToken, route, confirmation+`}`)
 	s.advance(10 * time.Minute)
 	s.want(400, rootToken, route, confirmation+`,"may_still_run":true}`)

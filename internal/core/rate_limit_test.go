@@ -134,7 +134,8 @@ func TestRateLimitDoesNotExtendTheWindowOfARetry(t *testing.T) { // [G6, E5]
 		task := w.admit("a", "")
 		w.report(task, rules.Outcome{Reason: "timeout"})
 		w.report(w.callAgain(), rules.TryLater("rate limit", time.Minute))
-		if op := w.row(task.Operation.ID.String()); !op.CallBy.Equal(task.Operation.CallBy) || op.Status != driver.Unknown {
+		op := w.row(task.Operation.ID.String())
+		if !op.CallBy.Equal(task.Operation.CallBy) || op.Status != driver.Unknown {
 			w.Errorf("got %+v", op)
 		}
 	})

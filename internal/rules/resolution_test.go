@@ -39,7 +39,7 @@ func TestNoEffectIsRejectedWhileTheRecordShowsDoubt(t *testing.T) { // [X6]
 		"a recent attempt": {after: 10*time.Minute - time.Second, want: "again in 1s"},
 		"pending":          {change: func(o *operation) { o.Status, o.Reason = driver.Unknown, pending }, want: "pending"},
 		"accepted, and a failed lookup": {
-			change: func(o *operation) { o.Status, o.Reason = driver.Unknown, rules.WithProviderID("no answer", "re_1") },
+			change: func(o *operation) { o.Status, o.Reason = driver.Unknown, rules.WithProviderID("lost", "re_1") },
 			want:   "pending",
 		},
 		"pending after its escalation": {change: func(o *operation) { o.Reason = pending }, want: "pending"},
@@ -109,7 +109,8 @@ func TestOnlyTheCallersOwnReportCounts(t *testing.T) { // [X6]
 		Status: driver.Admitted, Fence: 1, Permits: 1, Permitted: 1, LeaseUntil: leaseEnd, RecoverAt: leaseEnd,
 	}
 	report := func(op driver.Operation) driver.Operation {
-		return must.Value(rules.Report(op, rules.OwnerOf(op), rules.Outcome{Reason: "lost"}, time.Second, leaseEnd)).Next
+		unknown := rules.Outcome{Reason: "lost"}
+		return must.Value(rules.Report(op, rules.OwnerOf(op), unknown, time.Second, leaseEnd)).Next
 	}
 	takenOver := must.Value(rules.TakeOver(calling, time.Minute, "recovery", leaseEnd)).Next
 	escalated := must.Value(rules.Escalate(calling, rules.OwnerOf(calling), "lost", startTime)).Next

@@ -96,7 +96,9 @@ func TestMoveKeepsUnusualValues(t *testing.T) {
 		f.admit(f.file, newOperation(f.file, "unsettled"))
 		confirmed := f.admit(f.file, newOperation(f.file, "no effect"))
 		confirmed.NoEffect = true
-		must.Succeed(f, f.file.Change(t.Context(), confirmed.ID, func(driver.Operation, time.Time) (driver.Change, error) {
+		must.Succeed(f, f.file.Change(t.Context(), confirmed.ID, func(
+			driver.Operation, time.Time,
+		) (driver.Change, error) {
 			return driver.Change{Write: true, Next: confirmed}, nil
 		}))
 		epoch, err := f.file.RaiseEpoch(t.Context())
