@@ -13,6 +13,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/text/audience"
 	"github.com/pawl-go/pawl/service"
 )
@@ -179,6 +180,8 @@ func (v *pageContext) renderError(err error) {
 	switch {
 	case errors.Is(err, driver.ErrNotFound):
 		title, text = "Not found", "This doesn't exist, or you have no access to it."
+	case driver.ReasonOf(err) == rules.ReasonStoreStopped:
+		title, text = "The store is stopped", capitalize(rules.StoreStopped(driver.ErrUnavailable).Error())
 	case v.status >= http.StatusInternalServerError:
 		title, text = "Pawl is unavailable", "Try again in a moment. The server's log has the cause."
 		if v.r.Method == http.MethodPost {

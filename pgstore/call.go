@@ -180,6 +180,7 @@ func (s *Store) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
+	s.stopLooking()
 	s.running.Wait()
 	_ = s.sqlDB.Close() // it has no connections of its own
 	for _, pool := range s.pools() {

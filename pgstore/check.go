@@ -25,9 +25,6 @@ func (s *Store) Check(ctx context.Context) (driver.Facts, error) {
 		if err := s.probeCommit(ctx, sess); err != nil {
 			return driver.Facts{}, err
 		}
-		if s.server.pooled { // a connection to a pooler can outlast a failover
-			s.checkTimeline(ctx, sess.conn.PgConn())
-		}
 		f, err := s.collectFacts(ctx, sess)
 		if err == nil && len(f.Problems) == 0 { // a problem explains more than the insert's error would
 			err = s.probeAdmission(ctx, sess)

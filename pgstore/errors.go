@@ -74,6 +74,8 @@ func classifyError(err error, outageClass driver.Class) error {
 			Reason: "not_replicated",
 			Text:   "the wait for a standby was canceled, so a failover can lose the request; retry it",
 		}
+	case isStopped(err):
+		return rules.StoreStopped(outageClass)
 	case findServerChange(err) != nil:
 		text := findServerChange(err).Error() + restartAdvice
 		return &driver.Error{Class: outageClass, Reason: rules.ReasonNeedsRestart, Text: text, Cause: err}
@@ -167,7 +169,8 @@ func isOutage(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, pgconn.ErrConnClosed) || errors.Is(err, net.ErrClosed) ||
-		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || isNotPrimary(err)
+		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || isNotPrimary(err) ||
+		errors.Is(err, errServerChanged)
 }
 
 // isTransient reports whether a server error can go away without a change of the configuration or the
@@ -179,6 +182,8 @@ func isTransient(e *pgconn.PgError) bool {
 	// A failover, an aborted or timed-out transaction, or a lock or an object that is in use.
 	case readOnlyCode, "25P02", "25P03", "25P04", "55P03", "55006":
 		return true
+	case undefinedObjectCode:
+		return isUnverifiedServer(e)
 	case "0A000":
 		// After a schema change has invalidated a statement, pgx prepares it again.
 		return isDemoted(e) || e.Routine == "RevalidateCachedQuery"
@@ -220,6 +225,8 @@ func summarizeError(err error) string {
 	switch {
 	case errors.Is(err, errReadOnly), errors.As(err, &server) && server.Code == readOnlyCode:
 		return errReadOnly.Error()
+	case errors.Is(err, errServerChanged), server != nil && isUnverifiedServer(server):
+		return "the server has changed or restarted"
 	case server != nil && isDemoted(server):
 		return errStandby.Error()
 	case server != nil && (strings.HasPrefix(server.Code, "28") || isPoolerLoginError(server)):

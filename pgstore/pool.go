@@ -40,6 +40,8 @@ func (s *Store) queueTimeout(w workload) time.Duration {
 // Lists get at most half of the connections, out of the share of user transactions. A pool of one connection
 // has nothing to reserve, so lists use that connection.
 func (s *Store) openPools(ctx context.Context, config *pgxpool.Config) (err error) {
+	s.verifying.Lock() // a pool's first connections, which it opens in the background, can reset the pools
+	defer s.verifying.Unlock()
 	s.pool, err = pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return err

@@ -59,34 +59,3 @@ func (s *Store) watchForOlderServer(c *pgx.ConnConfig) {
 		return next(conn, e)
 	}
 }
-
-const newTimelineWarning = "PostgreSQL is on another timeline, as after a failover or a restore; " +
-	"if it lost any commit, actions that have run can run again; " +
-	"unless this was a clean switchover or pg_upgrade, stop all instances, " +
-	"and follow \"Restore a backup\" in docs/operating/restore.md"
-
-// readTimeline returns the ID of the server's timeline, which each promotion changes. It returns "" if the role or the
-// service doesn't reveal it. conn must not be in a transaction.
-func readTimeline(ctx context.Context, conn *pgconn.PgConn) string {
-	// The control file has the old timeline until the first checkpoint after a promotion has finished.
-	const sql = "SELECT pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)"
-	results, err := conn.Exec(ctx, sql).ReadAll()
-	if err != nil || len(results) == 0 || len(results[0].Rows) == 0 {
-		return ""
-	}
-	return string(results[0].Rows[0][0])
-}
-
-// checkTimeline logs a warning once for each failover that the store's guarantee doesn't cover. It rejects nothing,
-// because a clean switchover looks the same.
-func (s *Store) checkTimeline(ctx context.Context, conn *pgconn.PgConn) {
-	last := s.timeline.Load()
-	if s.replicated || *last == "" {
-		return
-	}
-	current := readTimeline(ctx, conn)
-	if current != "" && current != *last && s.timeline.CompareAndSwap(last, &current) {
-		s.options.Logger.WarnContext(ctx, newTimelineWarning,
-			"realm", s.identity.Realm, "timeline_before", *last, "timeline", current)
-	}
-}

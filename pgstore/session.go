@@ -41,13 +41,10 @@ func newDirectSession(conn *pgx.Conn) session {
 }
 
 // newSessionTemplate returns the template for all of the store's sessions. Behind a pooler, each transaction
-// can run in a different server session, so each one begins by applying Pawl's settings.
+// can run in a different server session, so each one begins by applying Pawl's settings; see trustedServer.
 func (s *Store) newSessionTemplate() session {
 	sess := newDirectSession(nil)
-	if s.server.pooled {
-		sess.autocommit = false
-		sess.begin = append(sess.begin, s.setPawlSettings)
-	}
+	sess.autocommit = !s.server.pooled
 	return sess
 }
 
@@ -55,6 +52,9 @@ func (s *Store) newSessionTemplate() session {
 func (s *Store) newSession(conn *pgx.Conn) session {
 	sess := s.sessionTemplate
 	sess.conn = conn
+	if s.server.pooled {
+		sess.begin = s.trusted.Load().pooledBegin
+	}
 	return sess
 }
 

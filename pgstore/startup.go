@@ -37,7 +37,7 @@ const (
 func initStore(
 	ctx context.Context, dsn string, o *Options, mode openMode,
 ) (s *Store, config *pgxpool.Config, f driver.Facts, err error) {
-	s = &Store{}
+	s = &Store{isForRepair: storekit.IsForRepair(ctx)}
 	s.enableImport()
 	if o != nil {
 		s.options = *o
@@ -45,6 +45,9 @@ func initStore(
 	s.knownIndexes = allIndexes()
 	if s.options.Schema == "" {
 		s.options.Schema = "pawl"
+	}
+	if s.options.lookInterval == 0 {
+		s.options.lookInterval = lookInterval
 	}
 	if s.options.Logger == nil {
 		s.options.Logger = slog.Default()
@@ -134,7 +137,11 @@ func (s *Store) prepare(ctx context.Context, conn *pgx.Conn, mode openMode) (f d
 		return f, claimsMissing()
 	}
 	s.roundTrip = measureRoundTrip(ctx, conn)
-	s.timeline.Store(new(readTimeline(ctx, conn.PgConn())))
+	started, err := readStartTime(ctx, conn.PgConn())
+	if err != nil {
+		return f, err
+	}
+	s.trust(started, readTimeline(ctx, conn.PgConn()))
 	return f, nil
 }
 

@@ -235,7 +235,7 @@ func (t *userTx) begin(ctx context.Context, level pgx.TxIsoLevel, first statemen
 		})
 	}
 	if s.server.pooled {
-		stmts = append(stmts, s.setPawlSettings)
+		stmts = append(stmts, s.trusted.Load().pooledBegin[1:]...)
 		// Prepare the final statement now, because the function can switch to a role that isn't allowed to.
 	} else if _, err := conn.Prepare(ctx, s.sql["succeed"], s.sql["succeed"]); err != nil {
 		return nil, err

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
@@ -42,7 +44,7 @@ func (o *outage) isNewCause(err error) bool {
 	return true
 }
 
-// checkStore updates a.ready, which is true if the store confirms a write and meets its guarantees. It logs only
+// checkStore updates a.unready, which is nil if the store confirms a write and meets its guarantees. It logs only
 // changes, and includes the store's error.
 func (a *API) checkStore() {
 	ctx, cancel := context.WithTimeout(a.lifetime, storeCheckTimeout)
@@ -51,7 +53,7 @@ func (a *API) checkStore() {
 	if a.lifetime.Err() != nil {
 		return
 	}
-	wasReady := a.ready.Swap(err == nil)
+	wasReady := a.unready.Swap(describeUnready(err)) == nil
 	switch {
 	case err != nil && a.outage.isNewCause(err):
 		a.log.LogAttrs(ctx, slog.LevelError, "pawl: the store can't admit operations", errorChainAttrs(err)...)
@@ -59,6 +61,17 @@ func (a *API) checkStore() {
 		a.outage = outage{}
 		a.log.LogAttrs(ctx, slog.LevelInfo, "pawl: the store admits operations again")
 	}
+}
+
+// describeUnready returns what /readyz says about a check's error, or nil if there is none.
+func describeUnready(err error) *string {
+	switch {
+	case err == nil:
+		return nil
+	case driver.ReasonOf(err) == rules.ReasonStoreStopped:
+		return new(rules.StoreStoppedText + "; see the server's log for the repair")
+	}
+	return new("the store can't admit operations now; see the server's log for the cause")
 }
 
 type healthBody struct {
@@ -72,12 +85,11 @@ func (a *API) serveHealth(w http.ResponseWriter, _ *http.Request) {
 
 // serveReadiness is the readiness probe. It reports the last check's result, so a probe never queries the store.
 func (a *API) serveReadiness(w http.ResponseWriter, _ *http.Request) {
-	switch {
+	switch unready := a.unready.Load(); {
 	case a.lifetime.Err() != nil:
 		writeResponse(w, pawl.Operation{}, api.Unavailable("the server is stopping; use another one"))
-	case !a.ready.Load():
-		writeResponse(w, pawl.Operation{},
-			api.Unavailable("the store can't admit operations now; see the server's log for the cause"))
+	case unready != nil:
+		writeResponse(w, pawl.Operation{}, api.Unavailable(*unready))
 	default:
 		writeJSON(w, http.StatusOK, healthBody{"ready"})
 	}

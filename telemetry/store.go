@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 const (
@@ -25,7 +26,7 @@ type pooledStore interface{ Stats() sql.DBStats }
 type storeCollector struct {
 	store driver.Store
 
-	up, problems, purgeLag, paused *prometheus.Desc
+	up, stopped, problems, purgeLag, paused *prometheus.Desc
 
 	// Operations.
 	open, oldestOpen, stalled                      *prometheus.Desc
@@ -47,6 +48,7 @@ type storeCollector struct {
 
 type storeFacts struct {
 	up       bool
+	stopped  bool
 	problems int
 
 	hasOperationCounts bool
@@ -66,6 +68,7 @@ func newStoreCollector(store driver.Store) *storeCollector {
 	return &storeCollector{
 		store:    store,
 		up:       desc("pawl_store_up", "1 if the store accepts new operations from this instance, otherwise 0."),
+		stopped:  desc("pawl_store_stopped", "1 while the store is stopped, because its database has lost writes."),
 		problems: desc("pawl_store_problems", "Settings of the store that break a guarantee."),
 		paused:   desc("pawl_kind_paused_by_operator", "1 for each kind that an operator has paused.", "kind"),
 		open: desc("pawl_operations_open",
@@ -102,7 +105,7 @@ func newStoreCollector(store driver.Store) *storeCollector {
 // Describe implements prometheus.Collector.
 func (s *storeCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	always := []*prometheus.Desc{
-		s.up, s.problems, s.purgeLag, s.paused,
+		s.up, s.stopped, s.problems, s.purgeLag, s.paused,
 		s.open, s.oldestOpen, s.stalled, s.oldestPending, s.oldestNotPending,
 		s.needsReconciliation, s.oldestNeedsReconciliation,
 		s.pendingApprovals, s.oldestPendingApproval, s.expiring, s.expired, s.undelivered,
@@ -136,6 +139,9 @@ func (s *storeCollector) Collect(metrics chan<- prometheus.Metric) {
 		up = 1
 	}
 	send(s.up, prometheus.GaugeValue, up)
+	if facts.stopped {
+		send(s.stopped, prometheus.GaugeValue, 1)
+	}
 	if facts.responded() {
 		send(s.problems, prometheus.GaugeValue, float64(facts.problems))
 	}
@@ -181,7 +187,7 @@ func (s *storeCollector) readFacts() storeFacts {
 	ctx, cancel := context.WithTimeout(context.Background(), storeCheckTimeout)
 	defer cancel()
 	probed, err := access.Probe(ctx, s.store)
-	f := storeFacts{up: err == nil, problems: len(probed.Problems)}
+	f := storeFacts{up: err == nil, stopped: driver.ReasonOf(err) == rules.ReasonStoreStopped, problems: len(probed.Problems)}
 	if !f.responded() {
 		return f
 	}

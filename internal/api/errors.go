@@ -25,6 +25,10 @@ func PublicMessage(err error) (text string, hidden bool) {
 	if driver.ClassOf(err) == driver.ErrNotConfirmed && driver.ReasonOf(err) == rules.ReasonOverloaded {
 		return rules.Overloaded().Error(), false
 	}
+	if driver.ReasonOf(err) == rules.ReasonStoreStopped {
+		return rules.StoreStoppedText + "; the action may have run, or can still run; " +
+			"tell an operator, and retry the same request after the repair", true
+	}
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:
 		return "the store didn't confirm the request; the action may have run, or can still run; " +

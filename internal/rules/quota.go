@@ -29,7 +29,7 @@ func CheckQuotaSlot(p driver.QuotaSlot, storeID [16]byte) error {
 		return driver.Errorf(driver.ErrInvalid, "a quota's period must be positive, but this one is %v", p.Period)
 	case p.StoreID != storeID: // [A1]
 		return driver.Errorf(driver.ErrMisconfigured,
-			"the quota belongs to another store, so no slot was consumed; restart the instance")
+			"the quota belongs to another store, so no slot was consumed; check the store's address, or restore a backup")
 	}
 	return nil
 }

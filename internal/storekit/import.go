@@ -25,6 +25,16 @@ type ImportWriter struct {
 	Insert func(ctx context.Context, c driver.Change) (bool, error)
 	// Audit adds an entry to the audit log.
 	Audit func(ctx context.Context, e driver.AdminEntry) error
+	// Lost returns the IDs that were saved when the store stopped, and that no import has listed since. It is nil for a
+	// store that never stops.
+	Lost func(ctx context.Context) ([]LostOperation, error)
+}
+
+// A LostOperation is an operation of which the database has lost a confirmed write.
+type LostOperation struct {
+	ID    driver.OperationID
+	Kind  string
+	Claim string // the hash of its key's claim, in hexadecimal, or empty
 }
 
 // An ImportHook holds a store's ImportWriter. The store embeds it under an unexported alias, so that

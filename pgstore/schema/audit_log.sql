@@ -5,7 +5,7 @@ CREATE TABLE IF NOT EXISTS pawl.admin_log (
     id           uuid        NOT NULL,
     type         text        COLLATE "C" NOT NULL,
     actor        text        COLLATE "C" NOT NULL,
-    operation_id uuid        NOT NULL,                           -- zeros unless an operation was erased
+    operation_id uuid        NOT NULL,                           -- zeros unless an operation was erased or lost
     kind         text        COLLATE "C" NOT NULL,
     tenant_hash  text        COLLATE "C" NOT NULL,
     change       text        COLLATE "C" NOT NULL,

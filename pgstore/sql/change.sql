@@ -1,6 +1,10 @@
 -- Outcomes, takeovers, and erasures.
 -- docs/internals/sql.md explains the column names, the status codes, and the @macros.
 
+-- name: part_reported
+-- What the witness needs of an outcome, whose operation another instance can have admitted [A22].
+o.id, o.issuer, o.name, o.kind, o.tenant, o.created_at, o.fence, o.entries
+
 -- name: report
 -- Saves the outcomes of operations that are unchanged since their admission. For any other operation, it writes
 -- nothing, and the caller falls back to Change and the logic in package rules.
@@ -16,7 +20,7 @@ UPDATE pawl.operations AS o
    AND o.fence = n.fence AND o.owned_since = n.owned_since               -- [O1]
    AND o.status + 0 = 10                                                 -- [M3] "+ 0" stops the planner from scanning all unsettled rows
    AND o.standing <= 1                                                   -- [M3]
-RETURNING o.id
+RETURNING @reported
 
 -- name: settle
 -- A cheaper form of "report" for final outcomes, which are the common case.
@@ -30,7 +34,7 @@ UPDATE pawl.operations AS o
    AND o.fence = n.fence AND o.owned_since = n.owned_since               -- [O1]
    AND o.status + 0 = 10                                                 -- [M3]
    AND o.standing <= 1                                                   -- [M3]
-RETURNING o.id
+RETURNING @reported
 
 -- name: lock
 -- Locks an operation and reads it. The time is read after any wait for the lock [O4].

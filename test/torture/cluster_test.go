@@ -39,6 +39,8 @@ type cluster struct {
 	zones     []*machine
 	probeGate *pawl.Gate // has the default timings, and no fault of its own
 	delays    []time.Duration
+
+	isAsynchronous bool // any standby may take over, although it lacks commits
 }
 
 func needCluster(t *testing.T) {
@@ -92,11 +94,12 @@ func (c *cluster) docSnippets() (start, create, shown string) {
 	return code[0][1], code[1][1], strings.TrimSpace(code[2][1])
 }
 
-// configure changes only addresses, paths, and the size of PostgreSQL's log.
+// configure changes only addresses, paths, the size of PostgreSQL's log, and if requested, the synchronous mode.
 func (c *cluster) configure(z *machine) {
 	const parameters = "      parameters:\n"
 	localize := strings.NewReplacer("10.0.0.0/8", "192.0.2.0/24", "10.0.0.", "192.0.2.",
 		"/var/lib/postgresql/pawl", z.file("disk/data"), "/usr/lib/postgresql/15/bin", z.file("bin"),
+		"synchronous_mode: true", fmt.Sprint("synchronous_mode: ", !c.isAsynchronous),
 		"patroni patroni.yaml", "while :; do patroni patroni.yaml; sleep 1; done",
 		parameters, parameters+"        max_wal_size: 64MB\n        min_wal_size: 32MB\n"+
 			"        unix_socket_directories: ''\n")
@@ -169,7 +172,7 @@ func (c *cluster) awaitHealthy() (primary *machine, standbys []*machine) {
 			primary, standbys = z, slices.Delete(slices.Clone(c.zones), i, i+1)
 			for range standbys {
 				slices.Reverse(standbys)
-				if _, err := standbys[0].patroni("GET", "/synchronous", ""); err == nil {
+				if _, err := standbys[0].patroni("GET", "/synchronous", ""); err == nil || c.isAsynchronous {
 					return nil
 				}
 			}
