@@ -26,8 +26,8 @@ func PublicMessage(err error) (text string, hidden bool) {
 		return rules.Overloaded().Error(), false
 	}
 	if driver.ReasonOf(err) == rules.ReasonStoreStopped {
-		return rules.StoreStoppedText + "; the action may have run, or can still run; " +
-			"tell an operator, and retry the same request after the repair", true
+		return rules.StoreStoppedText + "; an operator must repair it, with direct access instead of a server; " +
+			"an action may have run, or can still run, so retry the same request afterward", true
 	}
 	switch driver.ClassOf(err) {
 	case driver.ErrNotConfirmed:

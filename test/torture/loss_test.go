@@ -33,6 +33,7 @@ import (
 const (
 	drillToken  = "7f3c9a1e5b8d2046c1e7a9f30b5d8264"
 	drillConfig = `
+store_password_file: password
 listen: 127.0.0.1:0
 credentials:
   shop: {token_file: token, rights: [execute, evidence, on_behalf], requests_per_second: 100000}
@@ -60,7 +61,8 @@ type lossDrill struct {
 func newLossDrill(t *testing.T, binary, store string, servers int) *lossDrill {
 	d := &lossDrill{T: t, binary: binary, dir: t.TempDir(), payments: map[int64][]string{}}
 	d.write("token", drillToken)
-	d.write("pawl.yaml", "store: "+store+drillConfig)
+	d.write("password", password)
+	d.write("pawl.yaml", "store: "+strings.Replace(store, ":"+password+"@", "@", 1)+drillConfig)
 	await(t, "the store exists", func() error { _, err := d.tryPawl("migrate", "--create"); return err })
 	d.servers, d.clients = make([]*servetest.Server, servers), make([]*client.Client, servers)
 	for i := range servers {
