@@ -58,6 +58,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.run("key", "earlier", refund("1.00"), "succeeded")
 			s.addUser("shop", "acme", service.Execute)
 			s.addUser("audrey", "", service.Audit)
+		case "/stages":
+			s.withActionsInEachStage().withBothDisputedStatuses()
 		case "/unruly":
 			s.withSampleData().withHostileText()
 		default:
@@ -91,7 +93,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "pause", "signin")
+	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "pause", "search", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")

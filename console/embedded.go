@@ -24,7 +24,7 @@ func parsePages() *template.Template {
 		"fields":     flattenWithTables,
 		"capitalize": capitalize,
 		"duration":   formatDuration,
-		"state":      describeState,
+		"state":      describeRow,
 		"count":      formatCount,
 		"number":     formatNumber,
 	}).ParseFS(files, "pages/*.html"))

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"html"
 	"math/rand/v2"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/text/readable"
 )
-
-var htmlTag = regexp.MustCompile(`<[^>]*>`)
 
 func visibleText(page string) string {
 	return html.UnescapeString(htmlTag.ReplaceAllString(strings.ReplaceAll(page, "</li>", "\n"), ""))

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 
 // This file reads and writes the query parameters that all lists and their exports share.
 
-const maxSearchBytes = 255 // the same as the limit on names
+const maxFilterBytes = 255 // the same as the limit on names
 
 // apiSpellings maps the console's parameters to their names in the HTTP API, which the console accepts too.
 func apiSpellings() map[string]string {
@@ -36,13 +37,13 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 		}
 	}
 	q = access.Query{
-		View: v.Value("view"), Text: v.Value("q"),
+		View: v.Value("view"), Text: v.Value("q"), Titles: v.searchedTitle(),
 		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
 		ExtendScan: v.Value("further") != "",
 	}
 	switch {
-	case max(len(q.Text), len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxSearchBytes:
-		return q, errInvalid("a search or a filter can have at most %d bytes", maxSearchBytes)
+	case max(len(q.Kind), len(q.Tenant), len(q.Principal), len(v.Value("by"))) > maxFilterBytes:
+		return q, errInvalid("a filter can have at most %d bytes", maxFilterBytes)
 	case v.Value("after") != "" && !v.console.sealer.open("cursor", v.Value("after"), &q.Cursor):
 		return q, errInvalid("this link to a later page has expired; start at the first page")
 	}
@@ -55,6 +56,25 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 		err = errInvalid("the period must start before it ends; check its first and last day")
 	}
 	return q, err
+}
+
+// keepingForm wraps the handler of a list. If that rejects the search or a filter, the response has the list's form
+// with what the user typed. page is the list's path.
+func keepingForm(page, title string, handle pageHandler) pageHandler {
+	return func(v *pageContext) error {
+		rejection := handle(v)
+		if driver.ClassOf(rejection) != driver.ErrInvalid || v.r.URL.RawQuery == "" {
+			return rejection
+		}
+		now, err := v.session.Now(v.ctx)
+		if err != nil {
+			return rejection
+		}
+		v.Now, v.Section, v.Live = now, cmp.Or(page, "inbox"), false
+		return v.redisplayForm(func(v *pageContext) error {
+			return v.render("rejected-search", title, requestList{Page: page, Filtered: true})
+		}, rejection)
+	}
 }
 
 // parseTime reads a timestamp, or a date in the user's time zone, to which it adds days.

@@ -37,6 +37,11 @@ func (p healthPage) OpenProblems() int {
 	return n
 }
 
+// ExpiredSince returns the start of the period in which the page counts expired requests, for a link's filter.
+func (p healthPage) ExpiredSince() string {
+	return p.Now.Add(-access.HealthPeriod).UTC().Format(time.RFC3339)
+}
+
 func serveHealth(v *pageContext) (err error) {
 	var p healthPage
 	p.Health, err = v.session.Health(v.ctx)
@@ -56,7 +61,7 @@ func serveHealth(v *pageContext) (err error) {
 	operations := newPeriodChart(p.Since, p.Now, v.Zone)
 	operations.fill("Operations", p.Started, []chartSeries{
 		{Key: "succeeded", Name: "succeeded"},
-		{Key: "failed", Name: "failed"},
+		{Key: "failed", Name: "failed or canceled"},
 		{Key: access.InProgress, Name: "in progress"},
 		{Key: access.NeedsOperator, Name: "needs an operator"},
 	})
@@ -80,6 +85,7 @@ func (p *healthPage) readApprovals(v *pageContext) (err error) {
 		{Key: access.AutoApproved, Name: access.AutoApproved},
 		{Key: rules.RequestApproved, Name: rules.RequestApproved},
 		{Key: "failed", Name: "approved, failed"},
+		{Key: access.CanceledUnsent, Name: "approved, canceled"},
 		{Key: access.NeverRan, Name: requestState(access.NeverRan).Word},
 		{Key: rules.RequestDenied, Name: rules.RequestDenied},
 		{Key: rules.RequestExpired, Name: "expired undecided"},

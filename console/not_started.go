@@ -27,7 +27,7 @@ func (v *pageContext) NotStarted() notStarted {
 
 func (v *pageContext) findNotStarted() (notStarted, error) {
 	requests := access.RequestQuery{Tenant: v.Value("tenant")}
-	requests.Search = v.Value("q")
+	requests.Search, requests.Titles = v.Value("q"), v.searchedTitle()
 	requests.Kinds = listOfNonEmpty(v.Value("kind"))
 	counts, err := v.session.CountRequests(v.ctx, requests)
 	if err != nil {
@@ -40,7 +40,8 @@ func (v *pageContext) findNotStarted() (notStarted, error) {
 	grants, err := v.session.Search(v.ctx, access.Query{
 		View:   access.Unused,
 		Since:  since,
-		Text:   v.Value("q"),
+		Text:   requests.Search,
+		Titles: requests.Titles,
 		Kind:   v.Value("kind"),
 		Tenant: v.Value("tenant"),
 	})

@@ -12,10 +12,14 @@ import (
 
 const requestsPerPage = 25
 
+// viewExpiring selects the pending requests that Health counts as expiring soon.
+const viewExpiring = "expiring"
+
 func requestTabs() []tab {
 	return []tab{
 		{"", "All"},
 		{rules.RequestWaiting, "Waiting"},
+		{viewExpiring, "Expire soon"},
 		{rules.RequestApproved, "Ready to start"},
 		{access.NeverRan, "Never ran"},
 		{"succeeded", "Succeeded"},
@@ -97,6 +101,7 @@ func (v *pageContext) parseRequestQuery() (q access.RequestQuery, _ error) {
 	q.Limit = requestsPerPage
 	q.Cursor = f.Cursor
 	q.Search = f.Text
+	q.Titles = f.Titles
 	q.Kinds = listOfNonEmpty(f.Kind)
 	q.Tenant = f.Tenant
 	q.Requester = f.Principal
@@ -117,6 +122,7 @@ func (v *pageContext) parseHistoryQuery() (access.RequestQuery, error) {
 		return q, nil
 	}
 	q.NeverRan = v.Value("view") == access.NeverRan
+	q.Expiring = v.Value("view") == viewExpiring
 	return q, v.checkTab(requestTabs())
 }
 
@@ -142,11 +148,12 @@ func (v *pageContext) readRequests(page string, q access.RequestQuery) (l reques
 	}
 	l.Next = v.sealCursor(list.Next)
 	l.TruncatedAt = truncatedAt
-	if list.Counts != nil {
+	if list.Counts != nil && !q.Expiring {
 		l.Matching = *list.Counts
 	} else {
 		q.Status = ""
 		q.NeverRan = false
+		q.Expiring = false
 		l.Matching, err = v.session.CountRequests(v.ctx, q)
 	}
 	l.All = l.Matching
@@ -176,7 +183,7 @@ func serveRequestList(v *pageContext) error {
 			return err
 		}
 	}
-	l.Tabs = requestTabs()
+	l.Tabs = v.shownTabs(requestTabs())
 	v.Section = "requests"
 	// Don't auto-refresh the other tabs, whose queries can scan many rows.
 	v.Live = v.Live && (view == "" || view == rules.RequestWaiting)

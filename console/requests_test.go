@@ -45,7 +45,7 @@ func TestInboxOfABusyDay(t *testing.T) {
 		t.Errorf("the denied requests are %v", got)
 	}
 	for query, status := range map[string]int{
-		"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 256): 400,
+		"view=x": 404, "after=x": 400, "kind=A": 400, "q=" + strings.Repeat("x", 1025): 400,
 	} {
 		carol.get("requests?" + query).wantText(status)
 	}

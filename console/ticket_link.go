@@ -45,7 +45,7 @@ func (v *pageContext) Ticket(id string, i driver.Intent) *ticketLink {
 		}
 		// Prevent path traversal. Browsers resolve dot segments even if they are escaped, and some servers resolve them
 		// after an escaped slash.
-		if strings.Trim(value, ".") == "" || strings.Contains(value, "..") || len(value) > maxSearchBytes {
+		if strings.Trim(value, ".") == "" || strings.Contains(value, "..") || len(value) > maxFilterBytes {
 			complete = false
 		}
 		return strings.ReplaceAll(url.QueryEscape(value), "+", "%20")

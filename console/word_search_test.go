@@ -59,19 +59,19 @@ func TestSearchSaysThatItSkippedLongDetails(t *testing.T) { // [S1]
 	s.run("key", "cart-1", cart, api.Succeeded)
 	s.issue("cart-2", cart)
 	audrey := s.signIn("audrey")
-	for _, list := range []string{"operations", "grants"} {
-		audrey.get(list+"?q=1187").wantText(200, "too long to search", "key or ID", "!Nothing matches")
+	for list, none := range map[string]string{"operations": "Nothing matches", "grants": "No unused grant matches"} {
+		audrey.get(list+"?q=1187").wantText(200, "too long to search", "key or ID", "!"+none)
 		audrey.get(list+"?q=cart").wantText(200, "cart-", "!too long")
-		audrey.get(list+"?q=1187&kind=other").wantText(200, "Nothing matches", "!too long")
+		audrey.get(list+"?q=1187&kind=other").wantText(200, none, "!too long")
 		for _, outsider := range []webClient{s.signIn("gil"), s.signInForCredits()} {
-			outsider.get(list+"?q=1187").wantText(200, "Nothing matches", "!too long")
+			outsider.get(list+"?q=1187").wantText(200, none, "!too long")
 			outsider.get("operations.csv?q=1187").wantIncompleteName(false)
 		}
 	}
 	audrey.get("operations.csv?q=1187").wantIncompleteName(true)
 	audrey.get("operations.csv?q=cart").wantIncompleteName(false)
 	s.erase("nina", "cart-1")
-	audrey.get("operations?q=1187").wantText(200, "!too long")
+	audrey.get("operations?q=1187&view=succeeded").wantText(200, "!too long")
 }
 
 func TestLargeDownloadOfASearchMayBeIncomplete(t *testing.T) {

@@ -17,8 +17,10 @@ LIMIT ?6
 -- Reads unsettled operations as summaries, newest first, after the row with the time ?1 and the ID ?2.
 SELECT created_at, id, issuer, name, kind, iif(octet_length(details) <= ?7, details, ''), identity_provider, tenant, principal,
        0, status, marks, recover_at
-FROM pawl_operations INDEXED BY pawl_operations_due
-WHERE settled_at IS NULL AND status < 50 AND (created_at, id) < (?1, ?2)
+FROM (SELECT * FROM pawl_operations
+      WHERE rowid IN (SELECT rowid FROM pawl_operations INDEXED BY pawl_operations_due WHERE settled_at IS NULL)
+      ORDER BY rowid DESC LIMIT -1) -- nearly the final order, so the sort rejects most rows at once
+WHERE status < 50 AND (created_at, id) < (?1, ?2)
   AND (?3 IS NULL OR kind IN (SELECT value FROM json_each(?3)))
   AND (?4 IS NULL OR tenant IN (SELECT value FROM json_each(?4)))
   AND (?5 IS NULL OR issuer IN (SELECT value FROM json_each(?5)))
