@@ -64,8 +64,8 @@ func (s *Store) trust(started time.Time, timeline string) {
 }
 
 // remember adds a confirmed write to the witness. before is the value of s.trusted before the write was sent.
-func (s *Store) remember(before *trustedServer, op *driver.Operation) {
-	s.witness.add(s.identity.Secret, op)
+func (s *Store) remember(before *trustedServer, op, previous *driver.Operation) {
+	s.witness.add(s.identity.Secret, op, previous)
 	if s.trusted.Load() != before {
 		s.hasLateWrite.Store(true)
 	}

@@ -126,6 +126,14 @@ func edit(change func(o *driver.Operation)) driver.Decision {
 	}
 }
 
+// permitFor returns the engine's own decision for a call permit, which also renews the lease.
+func permitFor(s *Store) driver.Decision {
+	return func(o driver.Operation, now time.Time) (driver.Change, error) {
+		request := rules.PermitRequest{Owner: rules.OwnerOf(o)}
+		return rules.PermitOrRelease(o, request, rules.Inputs{Timings: &s.identity.Timings}, now)
+	}
+}
+
 func TestFailoverStopsTheStoreOnlyIfAWriteIsLost(t *testing.T) { // [A22, A23]
 	t.Parallel()
 	runLossCases(t, map[string]func(*lossCase){
@@ -133,7 +141,7 @@ func TestFailoverStopsTheStoreOnlyIfAWriteIsLost(t *testing.T) { // [A22, A23]
 			return errorOf(s.Report(ctx, successReport(op)))
 		}),
 		"a permit": losesChange(func(ctx context.Context, s *Store, op driver.Operation) error {
-			return s.Change(ctx, op.ID, edit(func(o *driver.Operation) { o.Permits, o.Permitted = 1, o.Fence }))
+			return s.Change(ctx, op.ID, permitFor(s))
 		}),
 		"an unknown outcome": losesChange(func(ctx context.Context, s *Store, op driver.Operation) error {
 			return s.Change(ctx, op.ID, edit(func(o *driver.Operation) { o.Status = driver.Unknown }))
@@ -349,10 +357,13 @@ func testNothingIsLost(c *lossCase) {
 	succeed(purged) // a new operation under the same ID
 	succeed(erased)
 	must.Succeed(c, s.Erase(ctx, erased.ID, make([]byte, 128)))
-	unsent := mustAdmit(c.T, s, keyedOp(s))
-	must.Succeed(c, s.Change(ctx, unsent.ID, edit(func(o *driver.Operation) {
-		o.Permits, o.Permitted, o.RecoverAt = 0, 0, o.RecoverAt.Add(time.Second)
-	})))
+	unsent := keyedOp(s)
+	unsent.WithPermit = false
+	mustAdmit(c.T, s, unsent)
+	must.Succeed(c, s.Change(ctx, unsent.ID, permitFor(s)))
+	must.Succeed(c, s.Change(ctx, unsent.ID, func(o driver.Operation, now time.Time) (driver.Change, error) {
+		return rules.Report(o, rules.OwnerOf(o), rules.Outcome{Type: rules.OutcomeNotSent}, 0, now)
+	}))
 	c.startLagging()
 	must.Succeed(c, perform(ctx, s, keyedOp(s), execFunc("SELECT"))) // its effect is lost with its row
 	c.failOver()
@@ -366,7 +377,7 @@ func TestWitnessKeepsOnlyTheLatestWrites(t *testing.T) { // [A22]
 		t.Error("an empty witness has a recent write")
 	}
 	for i := range witnessedWrites + 3 {
-		w.add([32]byte{}, &driver.Operation{Entries: i})
+		w.add([32]byte{}, &driver.Operation{Entries: i}, nil)
 	}
 	w.writes[w.next].at = time.Now().Add(-witnessedFor)
 	got := w.recent()

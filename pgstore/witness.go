@@ -23,12 +23,14 @@ type confirmedWrite struct {
 	claim [32]byte // the hash of its key's claim, or zeros
 	at    time.Time
 
-	created   time.Time // tells the operation from a later one under its ID
-	fence     uint64
-	entries   int
-	status    driver.Status
-	hasPermit bool      // whether the owner may call the provider
-	recoverAt time.Time // changes when the owner gives its permit back
+	created time.Time // tells the operation from a later one under its ID
+	fence   uint64
+	entries int
+	status  driver.Status
+
+	// A call permit changes none of those, and its owner can give it back. So this is the operation's RecoverAt before
+	// the write granted one, which a permit's return replaces. It is zero for any other write.
+	beforePermit time.Time
 }
 
 // isReflectedBy reports whether row is the write's own state, or a later one. row is the same operation.
@@ -38,7 +40,7 @@ func (w *confirmedWrite) isReflectedBy(row *driver.Operation) bool {
 	if order != 0 {
 		return order > 0
 	}
-	lacksPermit := w.hasPermit && row.Permitted != w.fence && row.RecoverAt.Equal(w.recoverAt)
+	lacksPermit := !w.beforePermit.IsZero() && row.RecoverAt.Equal(w.beforePermit) && row.Permitted != w.fence
 	return !lacksPermit
 }
 
@@ -50,12 +52,14 @@ type witness struct {
 	next   int              // the index of the oldest write in a full ring
 }
 
-// add remembers op, which the server has just confirmed.
-func (w *witness) add(secret [32]byte, op *driver.Operation) {
+// add remembers op, which the server has just confirmed. previous is the state that op has replaced, and can be nil.
+func (w *witness) add(secret [32]byte, op, previous *driver.Operation) {
 	write := confirmedWrite{
 		id: op.ID, kind: op.Intent.Kind, at: time.Now(),
 		created: op.CreatedAt, fence: op.Fence, entries: op.Entries, status: op.Status,
-		hasPermit: op.Permitted == op.Fence, recoverAt: op.RecoverAt,
+	}
+	if previous != nil && previous.Permitted != op.Fence && op.Permitted == op.Fence {
+		write.beforePermit = previous.RecoverAt
 	}
 	write.claim, _ = rules.ClaimHashOf(secret, *op)
 	w.mu.Lock()
