@@ -79,7 +79,7 @@ const (
 	insertCredit  = `INSERT INTO credits VALUES ($1, $2, $3)`
 )
 
-// oneTransaction begins, inserts the key, inserts the credit, and commits.
+// oneTransaction begins, inserts the key, inserts the credit, stores the result for a retry, and commits.
 func oneTransaction(tb testing.TB, dsn string) *bench.Workload {
 	db := connect(tb, dsn, createOperations, createCredits)
 	return &bench.Workload{Do: func(ctx context.Context, n int) error {
@@ -87,6 +87,9 @@ func oneTransaction(tb testing.TB, dsn string) *bench.Workload {
 			tag, err := tx.Exec(ctx, insertOperation, keyOf(n), "alice", "credit.create", details())
 			if credit := bench.NewCredit(); err == nil && tag.RowsAffected() == 1 {
 				_, err = tx.Exec(ctx, insertCredit, uuid.NewString(), credit.Account, credit.Amount)
+			}
+			if err == nil && tag.RowsAffected() == 1 {
+				_, err = tx.Exec(ctx, settleOperation, keyOf(n), `"done"`)
 			}
 			return err
 		})

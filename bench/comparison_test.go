@@ -42,7 +42,7 @@ func systems() []system {
 		}, true, "One owner at a time may call the provider. " +
 			"After a crash, recovery or an operator determines the outcome."},
 		{"Pawl, with a stored grant", func(tb testing.TB, dsn string) *bench.Workload {
-			return postgresGate(tb, dsn, pgstore.Options{}).GrantWorkload()
+			return grantWorkload(postgresGate(tb, dsn, pgstore.Options{}))
 		}, false, "The same, and only what was approved runs, before the grant expires."},
 		{"Three transactions by hand", threeTransactions, false, "As two statements, and the record also shows whether the call had started."},
 		{"River, only the insert", riverInsert, false, "There is one job for each key. A worker would run it, at least once."},
@@ -156,7 +156,7 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 			again.subjects = append(again.subjects, retrySubject(s, s.Name))
 		}
 	}
-	refused := postgresGate(tb, database(tb, server), pgstore.Options{}).RejectionWorkload()
+	refused := rejectionWorkload(postgresGate(tb, database(tb, server), pgstore.Options{}))
 	again.subjects = append(again.subjects, retrySubject(refused, "Pawl, a retried rejection"), refused)
 
 	file, err := sqlitestore.Create(tb.Context(), filepath.Join(diskTempDir(tb), "pawl.db"), nil)
@@ -165,8 +165,8 @@ func groups(tb testing.TB, server *pgtest.Server) []*group {
 	memory := newGate(tb, inMemory, err)
 	return []*group{
 		firstRuns, sameTransaction(tb, server), again, accessPathGroup(tb, server),
-		{title: "SQLite", subjects: []*bench.Workload{twoStatementsOnSQLite(tb), sqlite.KeyWorkload(), sqlite.GrantWorkload(), retrySubject(sqlite.KeyWorkload(), "Pawl, a retry"), sqlite.RejectionWorkload()}},
-		{title: "Memory", onlyPrinted: true, subjects: []*bench.Workload{memory.KeyWorkload(), memory.GrantWorkload(), retrySubject(memory.KeyWorkload(), "Pawl, a retry"), memory.RejectionWorkload()}},
+		{title: "SQLite", subjects: []*bench.Workload{twoStatementsOnSQLite(tb), sqlite.KeyWorkload(), grantWorkload(sqlite), retrySubject(sqlite.KeyWorkload(), "Pawl, a retry"), rejectionWorkload(sqlite)}},
+		{title: "Memory", onlyPrinted: true, subjects: []*bench.Workload{memory.KeyWorkload(), grantWorkload(memory), retrySubject(memory.KeyWorkload(), "Pawl, a retry"), rejectionWorkload(memory)}},
 	}
 }
 

@@ -61,7 +61,7 @@ func fill(b *testing.B, dsn string, n int) {
 // oneGrant makes all callers execute the same operation. The baseline retries many different operations.
 func oneGrant(b *testing.B, server *pgtest.Server) []string {
 	p := postgresGate(b, server.Database(b), pgstore.Options{})
-	granted := p.GrantWorkload()
+	granted := grantWorkload(p)
 	must.Succeed(b, granted.Prepare(b.Context(), 0, 1))
 	baseline := retrySubject(postgresGate(b, server.Database(b), pgstore.Options{}).KeyWorkload(), "1,000 operations")
 	lines := compare(b, 10, baseline, &bench.Workload{Name: "One grant", Do: func(ctx context.Context, _ int) error {

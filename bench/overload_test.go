@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/mongotest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/memstore"
@@ -207,7 +208,7 @@ const targetVariable = "PAWL_TEST_OVERLOAD_TARGET"
 func BenchmarkOverload(b *testing.B) {
 	s := schedule{run: 30 * time.Second, latency: 2 * time.Second, recovery: 20 * time.Second}
 	for _, t := range targets() {
-		if t.name == os.Getenv(targetVariable) {
+		if t.name == needtest.Getenv(targetVariable) {
 			fmt.Printf("\n%s\n", t.overload(b, s).row(t.name, s))
 			return
 		}

@@ -61,6 +61,16 @@ func TestSearchListsEachActionOnce(t *testing.T) {
 	s.wantRows(first.next(), "denied", "paid", "key")
 }
 
+func TestSearchFindsARequestWhoseActionRanAfterThePeriod(t *testing.T) {
+	s := newSite(t)
+	s.ask("alice", "ticket", credit(), "")
+	s.answer("bob", "ticket", true, "")
+	until := s.clock.Now().Add(time.Second).UTC().Format(time.RFC3339)
+	s.clock.Advance(time.Minute)
+	s.run("grant", "ticket", credit(), api.Succeeded)
+	s.wantRows(s.signIn("bob").search("operations?to="+until, "A-1187").wantText(200, "succeeded"), "ticket")
+}
+
 func TestEmptySearchLinksToAllActions(t *testing.T) {
 	s := newSite(t).withActionsInEachStage()
 	for _, list := range []string{"operations?view=failed", "requests", "requests?view=denied", "grants"} {
@@ -82,18 +92,23 @@ func TestCopiedTextFindsOnlyItsAction(t *testing.T) {
 	}
 	hold("wanted", moneyIntent("refund.create", "50.00", "3001"))
 	hold("longer", moneyIntent("refund.create", "150.00", "30012"))
+	hold("suffix", moneyIntent("refund.create", "1.00", "3001-2"))
+	hold("number", api.Intent{Kind: "refund.create", Details: []byte(`{"account":13001,"z":1}`)})
 	hold("fraction", moneyIntent("refund.create", "3001.50", "1"))
 	plain := api.Intent{Kind: "refund.create", Details: []byte(`{"a":1,"b":"two words","c":true,"d":4}`)}
 	hold("plain", plain)
 	for words, want := range map[string][]string{
-		"Refund 50.00 USD to account 3001": {"wanted"},
-		"#3001,":                           {"wanted"},
-		"(3001)":                           {"wanted"},
-		"account 3001?":                    {"wanted"},
-		`"3001"`:                           {"wanted"},
-		`"two words"`:                      {"plain"},
-		"wan…ed":                           {"wanted"},
-		s.ids["wanted"] + ",":              {"wanted"},
+		"Refund 50.00 USD to account 3001":   {"wanted"},
+		"“Refund 50.00 USD to account 3001”": {"wanted"},
+		"3001,":                              {"wanted"},
+		"#3001":                              {"wanted"},
+		"#3001,":                             {"wanted"},
+		"(3001)":                             {"wanted"},
+		"account 3001?":                      {"wanted"},
+		`"3001"`:                             {"wanted"},
+		`"two words"`:                        {"plain"},
+		"wan…ed":                             {"wanted"},
+		s.ids["wanted"] + ",":                {"wanted"},
 		"refund.create with a 1, b “two words”, c true, and 1 more": {"plain"},
 
 		"Refund 50.00 USD to account 300": nil,

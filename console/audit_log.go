@@ -1,10 +1,7 @@
 package console
 
 import (
-	"errors"
-
 	"github.com/pawl-go/pawl/admin"
-	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/csvexport"
 )
@@ -26,15 +23,9 @@ func serveAuditLog(v *pageContext) error {
 	if v.Now, err = v.session.Now(v.ctx); err != nil {
 		return err
 	}
-	var p struct {
-		api.AdminLog
-		Off bool // the store keeps no audit log; the page explains this instead of failing
-	}
 	f.Limit = 30
-	p.AdminLog, err = v.session.AdminLog(v.ctx, f)
-	if p.Off = errors.Is(err, driver.ErrMisconfigured); p.Off {
-		v.logFailure(err)
-	} else if err != nil {
+	p, err := v.session.AdminLog(v.ctx, f)
+	if err != nil {
 		return err
 	}
 	p.Next = v.sealCursor(p.Next)

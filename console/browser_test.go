@@ -73,7 +73,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 	run := func(nginx, name string, args ...string) ([]byte, error) {
 		c := exec.CommandContext(t.Context(), name, args...)
 		c.Dir = dir
-		c.Env = append(os.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser,
+		c.Env = append(needtest.Environ(), "SITES="+sites.URL, "CHROMIUM="+browser,
 			"REPOSITORY="+must.Value(filepath.Abs("..")))
 		c.Env = append(c.Env, "NGINX="+nginx)
 		must.Value(c.StdinPipe()) // a script ends when this process does

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/text/unicode/bidi"
 
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // renderText escapes an untrusted value as HTML. So that the value can't deceive an approver, it shows misleading
@@ -39,7 +39,7 @@ func renderID(length int, id string) template.HTML {
 // renderProse escapes free text that no software interprets, such as a reason. Each line gets its own direction.
 func renderProse(s string) template.HTML {
 	var lines []string
-	for line := range strings.SplitSeq(spelling.NormalizeWhitespace(s), "\n") {
+	for line := range strings.SplitSeq(lookalike.NormalizeWhitespace(s), "\n") {
 		lines = append(lines, string(renderBrief(len(line), line)))
 	}
 	return template.HTML(strings.Join(lines, "\n"))
@@ -47,7 +47,7 @@ func renderProse(s string) template.HTML {
 
 // renderBrief is like renderProse, but joins the lines and truncates the result to length characters.
 func renderBrief(length int, s string) template.HTML {
-	s = strings.ReplaceAll(spelling.NormalizeWhitespace(s), "\n", " ")
+	s = strings.ReplaceAll(lookalike.NormalizeWhitespace(s), "\n", " ")
 	if d := countDirections(s); d.rtl > d.ltr {
 		return isolateDirection("rtl", escapeAndMark(s, length, nil))
 	}
@@ -55,7 +55,7 @@ func renderBrief(length int, s string) template.HTML {
 }
 
 // isPlainText reports whether s has no misleading characters.
-func isPlainText(s string) bool { return spelling.Misleading(s) == nil }
+func isPlainText(s string) bool { return lookalike.Misleading(s) == nil }
 
 func isolateDirection(direction, content string) template.HTML {
 	return template.HTML(`<bdi dir="` + direction + `">` + content + "</bdi>")
@@ -67,7 +67,7 @@ func isolateDirection(direction, content string) template.HTML {
 // It classifies characters before truncating, because a legitimate joiner looks misleading without its context.
 func escapeAndMark(s string, length int, edges []int) string {
 	var b strings.Builder
-	misleading := spelling.Misleading(s)
+	misleading := lookalike.Misleading(s)
 	truncated := utf8.RuneCountInString(s) > length
 	inside := false
 	shown := 0

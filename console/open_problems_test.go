@@ -65,7 +65,7 @@ func TestUncheckedDisputesDontLookHealthy(t *testing.T) {
 	s.correct(500)
 	for _, address := range []string{"", "health"} {
 		shown := s.signIn("bob").get(address).wantText(200, "couldn't check everything", "!Nothing needs")
-		s.wantRows(shown.follow("Check older ones").wantText(200, "!There are none").next(), "twice")
+		s.wantRows(shown.follow("Check older ones"), "twice")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 var htmlTag = regexp.MustCompile(`<[^>]*>`)
@@ -28,10 +29,10 @@ func (v *pageContext) searchedTitle() desk.TitleMatcher {
 
 // foldTitle removes the differences that copying and pasting can make.
 func foldTitle(title string) string {
-	return strings.TrimRight(strings.Join(strings.Fields(strings.ToLower(title)), " "), ".")
+	return strings.Trim(strings.Join(strings.Fields(strings.ToLower(title)), " "), `."“”`)
 }
 
-// IsTitleOf implements desk.TitleMatcher. Only a whole title matches, so that it selects no other action.
+// IsTitleOf implements desk.TitleMatcher. Only a whole title matches.
 func (s *titleSearch) IsTitleOf(i driver.Intent) bool {
 	fits, isKnown := s.fits[i.Kind]
 	if !isKnown {
@@ -44,10 +45,12 @@ func (s *titleSearch) IsTitleOf(i driver.Intent) bool {
 // hasFormOf reports whether the search has the fixed words of a kind's title. It spares other searches the cost of
 // rendering a title for each row.
 func (s *titleSearch) hasFormOf(kind string) bool {
-	for _, start := range []string{kind + " with ", "run ", "call "} { // see splitSubject
-		if strings.HasPrefix(s.title, start) {
-			return true
-		}
+	verb := "run " // see splitSubject
+	if rules.IsToolKind(kind) {
+		verb = "call "
+	}
+	if strings.HasPrefix(s.title, kind+" with ") || strings.HasPrefix(s.title, verb) {
+		return true
 	}
 	pattern := s.page.console.options.Sentences[kind]
 	for _, fixed := range placeholder.Split(pattern, -1) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 func misconfigured(format string, args ...any) error {
@@ -34,6 +34,8 @@ const (
 	diskFullCode        = "53100"
 	readOnlyCode        = "25006"
 	undefinedObjectCode = "42704"
+	queryCanceledCode   = "57014"
+	lockTimeoutCode     = "55P03"
 )
 
 // errUnreplicated is the error of a commit that succeeded on the primary, but may not have reached a standby.
@@ -52,7 +54,7 @@ const rowSecurityAdvice = "as the tables' owner, run ALTER TABLE … DISABLE ROW
 // strayCharHint returns a suffix for an error message if name has a stray character, such as an invisible one.
 // Otherwise, it returns "". what is the phrase that refers to the name.
 func strayCharHint(what, name string) string {
-	if stray := spelling.StrayChar(name); stray != "" {
+	if stray := lookalike.StrayChar(name); stray != "" {
 		return "; " + what + " has " + stray
 	}
 	return ""
@@ -140,7 +142,7 @@ func newOverloadedError(outageClass driver.Class, cause error) error {
 // transaction wrote nothing.
 func isStatementCanceled(err error) bool {
 	server, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && server.Code == "57014"
+	return ok && server.Code == queryCanceledCode
 }
 
 // explainLockTimeout names the lock of lockOperations in the error of a transaction that timed out while it needed it.
@@ -180,7 +182,7 @@ func isTransient(e *pgconn.PgError) bool {
 	case "08P01": // PgBouncer uses this code for all of its errors; these two texts are permanent
 		return !strings.Contains(e.Message, "unsupported") && !strings.Contains(e.Message, "not allowed")
 	// A failover, an aborted or timed-out transaction, or a lock or an object that is in use.
-	case readOnlyCode, "25P02", "25P03", "25P04", "55P03", "55006":
+	case readOnlyCode, "25P02", "25P03", "25P04", lockTimeoutCode, "55006":
 		return true
 	case undefinedObjectCode:
 		return isUnverifiedServer(e)

@@ -175,7 +175,8 @@ func TestChangeOnNewConnection(t *testing.T) { // [G1]
 		requests := 0
 		decide := func(o driver.Operation, now time.Time) (driver.Change, error) {
 			network.SetHooks(func([]byte) error { requests++; return nil }, nil)
-			return rules.TakeOver(o, time.Hour, "recovery", now)
+			inputs := rules.Inputs{Timings: &timings.Timings{RecoveryLease: time.Hour}}
+			return rules.TakeOverOrHold(o, rules.Takeover{Source: "recovery"}, inputs, now), nil
 		}
 		var err error
 		if takeOver {

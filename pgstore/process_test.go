@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
@@ -33,7 +34,7 @@ func TestCase_CA1_TwoProcesses(t *testing.T) {
 		}
 		return all
 	}
-	if dsnAndSchema := os.Getenv(variable); dsnAndSchema != "" { // the other process
+	if dsnAndSchema := needtest.Getenv(variable); dsnAndSchema != "" { // the other process
 		dsn, schema, _ := strings.Cut(dsnAndSchema, " ")
 		s, err := opentest.OpenOrCreate(t.Context(), Open, Create, dsn, &Options{Schema: schema})
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // FuzzGenerated sends requests that are generated from the document. go test sends some thousands. For more, run
@@ -27,7 +27,7 @@ import (
 //
 // make test-all runs 160 random seeds, and make long runs Go's fuzzer for half a minute.
 func FuzzGenerated(f *testing.F) {
-	if seed, err := strconv.ParseUint(os.Getenv("PAWL_SEED"), 10, 64); err == nil {
+	if seed, err := strconv.ParseUint(needtest.Getenv("PAWL_SEED"), 10, 64); err == nil {
 		f.Add(seed)
 	} else {
 		for range 40 {

@@ -32,7 +32,7 @@ func TestClockBehindLastWriteStopsTheStore(t *testing.T) { // [A4, E6]
 		_, _, err := in.Admit(ctx, newOp(s, "ticket-1"))
 		return err
 	})
-	_, openErr := open(t.Context(), path, nil, h)
+	_, openErr := open(t.Context(), path, nil, modeOpen, h)
 	for _, got := range []struct {
 		call  string
 		err   error

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 var (
@@ -51,7 +51,7 @@ func resolvePath(path string) (string, error) {
 	}
 	if err != nil {
 		for name := range strings.SplitSeq(path, string(filepath.Separator)) {
-			if stray := spelling.StrayChar(name); stray != "" {
+			if stray := lookalike.StrayChar(name); stray != "" {
 				err = fmt.Errorf("%w; %q has %s", err, name, stray)
 			}
 		}
@@ -67,7 +67,7 @@ func resolvePath(path string) (string, error) {
 // Pawl never trims such a character, because the real store's name might contain it.
 func describeNameTypo(path string) string {
 	name := filepath.Base(path)
-	if stray := spelling.StrayChar(name); stray != "" {
+	if stray := lookalike.StrayChar(name); stray != "" {
 		return fmt.Sprintf("the file's name %q has %s", name, stray)
 	}
 	return ""

@@ -97,7 +97,7 @@ func admitUntilKilled(ctx context.Context, spec task) error {
 
 // dieAfterCommit admits a grant, and is killed between the commit and the response.
 func dieAfterCommit(ctx context.Context, spec task) error {
-	s, err := open(ctx, spec.Path, nil, hooks{commit: func(commit func() error) error {
+	s, err := open(ctx, spec.Path, nil, modeOpen, hooks{commit: func(commit func() error) error {
 		if err := commit(); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // recoveryChecks covers Store.TakeOver, which gives stalled operations a new owner. An operation is due for takeover at
@@ -24,7 +25,7 @@ func recoveryChecks() checks {
 func (f *fixture) takeOver(q driver.Stalled) []driver.Operation {
 	f.Helper()
 	taken, err := f.storeA.TakeOver(f.Context(), q, func(op driver.Operation, now time.Time) (driver.Change, error) {
-		return rules.TakeOver(op, f.timings.RecoveryLease, "test", now)
+		return takeOver(op, &f.timings, "test", now)
 	})
 	f.must(err)
 	return taken
@@ -57,7 +58,7 @@ func checkTakeOverOnlyWhenDue(f *fixture) { // [O2]
 	f.must(err)
 	f.wantEqual("what is returned if nothing is written", declined, []driver.Operation{})
 
-	want, err := rules.TakeOver(op, f.timings.RecoveryLease, "test", f.now())
+	want, err := takeOver(op, &f.timings, "test", f.now())
 	f.must(err)
 	f.wantEqual("what is taken over", f.takeOver(driver.Stalled{Limit: 10}), []driver.Operation{want.Next})
 	f.wantEqual("its row", f.findOperation(op.ID), want.Next)
@@ -139,7 +140,7 @@ func checkConcurrentTakeOvers(f *fixture) { // [O2]
 		for {
 			taken, err := f.pickStore(i).TakeOver(f.Context(), driver.Stalled{Limit: 7},
 				func(op driver.Operation, now time.Time) (driver.Change, error) {
-					return rules.TakeOver(op, f.timings.RecoveryLease, fmt.Sprint("worker ", i), now)
+					return takeOver(op, &f.timings, fmt.Sprint("worker ", i), now)
 				})
 			if err != nil {
 				f.Error(err)
@@ -161,4 +162,9 @@ func checkConcurrentTakeOvers(f *fixture) { // [O2]
 				n, op.Takeovers, op.Fence)
 		}
 	}
+}
+
+// takeOver decides as recovery does.
+func takeOver(op driver.Operation, t *timings.Timings, source string, now time.Time) (driver.Change, error) {
+	return rules.TakeOverOrHold(op, rules.Takeover{Source: source}, rules.Inputs{Timings: t}, now), nil
 }

@@ -21,7 +21,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // newHTTPClient validates the receiver's URL, and returns a client for it. To prevent server-side request forgery, the
@@ -31,7 +31,7 @@ func newHTTPClient(receiver string, o *SenderOptions) (*http.Client, error) {
 	target, err := url.Parse(receiver)
 	if err != nil || target.Host == "" ||
 		target.Scheme != "https" && (target.Scheme != "http" || !mayBeListed(target.Hostname(), o.AllowAddresses)) {
-		hint := spelling.Hint(receiver)
+		hint := lookalike.Hint(receiver)
 		if err == nil && target.Scheme == "http" {
 			hint += loopbackHint(target.Hostname())
 		}
@@ -111,7 +111,7 @@ func parseProxy(receiver *url.URL, o *SenderOptions) (*url.URL, error) {
 	if err != nil || proxy.Hostname() == "" ||
 		!slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
 		return nil, misconfigured("the notification proxy must be a URL that begins with "+
-			"http://, https://, or socks5://, such as http://proxy.internal:3128%s", spelling.Hint(o.Proxy))
+			"http://, https://, or socks5://, such as http://proxy.internal:3128%s", lookalike.Hint(o.Proxy))
 	}
 	if ip, err := netip.ParseAddr(receiver.Hostname()); err == nil {
 		if err := checkAddress(netip.AddrPortFrom(ip, 0).String(), o.AllowAddresses); err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 	"github.com/pawl-go/pawl/memstore"
@@ -454,8 +455,8 @@ func (hangingStore) AnswerNotice(_ context.Context, _ driver.Notice, problem str
 
 // TestSender_Killed kills a sender's process after the receiver accepted a webhook, and before the store knows that.
 func TestSender_Killed(t *testing.T) {
-	if path := os.Getenv("PAWL_TEST_STORE"); path != "" { // this is the other process
-		sender(t, hangingStore{openSQLite(t, path)}, os.Getenv("PAWL_TEST_URL")).Run(t.Context())
+	if path := needtest.Getenv("PAWL_TEST_STORE"); path != "" { // this is the other process
+		sender(t, hangingStore{openSQLite(t, path)}, needtest.Getenv("PAWL_TEST_URL")).Run(t.Context())
 	}
 	path, r := filepath.Join(t.TempDir(), "pawl.db"), newReceiver(t)
 	s := openSQLite(t, path)

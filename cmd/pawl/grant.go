@@ -69,17 +69,14 @@ type grantsCommand struct {
 	listFlags
 }
 
-// The limits of one pawl grants. The server scans up to 10,000 grants for each page.
-const (
-	wantedGrants  = 100
-	maxGrantPages = 5
-)
+// wantedGrants is the smallest number of grants on a page that isn't the last.
+const wantedGrants = 100
 
-// Run prints unused grants. It reads pages until it has wantedGrants, or has read maxGrantPages.
+// Run prints one page of unused grants. The server scans a bounded number for each call, so that can take many calls.
 func (c *grantsCommand) Run(ctx context.Context) error {
 	return c.withBackend(ctx, func(b backend) error {
 		list := api.GrantList{Grants: []api.Grant{}, Next: c.Cursor}
-		for range maxGrantPages {
+		for {
 			page, err := b.UnusedGrants(ctx,
 				api.GrantFilter{Statuses: c.Status, Kinds: c.Kind, Tenants: c.Tenant, Cursor: list.Next})
 			if err != nil {
@@ -89,10 +86,6 @@ func (c *grantsCommand) Run(ctx context.Context) error {
 			if list.Next == "" || len(list.Grants) >= wantedGrants {
 				break
 			}
-		}
-		if list.Next != "" && len(list.Grants) < wantedGrants {
-			display.Warn("the search stopped before the oldest grants, so there can be more; " +
-				"to continue, add --cursor " + list.Next)
 		}
 		return c.print(list, display.Grants(list))
 	})

@@ -9,17 +9,22 @@ import (
 	"testing"
 )
 
-func TestGrantsStopsEarly_AndSaysHowToContinue(t *testing.T) {
-	var pages atomic.Int32
-	allGrantsAreUsed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"grants": [], "next": "after-%d"}`, pages.Add(1))
-	}))
-	defer allGrantsAreUsed.Close()
-	d := &deployment{T: t, dir: t.TempDir()}
-	output := d.run("PAWL_TOKEN=" + strings.Repeat("t", 32) + " pawl grants --server " + allGrantsAreUsed.URL + " 2>&1")
-	advice := fmt.Sprint("to continue, add --cursor after-", maxGrantPages)
-	if pages.Load() != maxGrantPages || !strings.Contains(output, advice) {
-		t.Errorf("after %d pages, the output is %s", pages.Load(), output)
+func TestListsFollowTheirCursorsPastEmptyPages(t *testing.T) {
+	for command, field := range map[string]string{"grants": "grants", "approvals --search ticket": "approvals"} {
+		var pages atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if page := pages.Add(1); page < 8 {
+				fmt.Fprintf(w, `{%q: [], "next": "after-%d"}`, field, page)
+			} else {
+				fmt.Fprintf(w, `{%q: [{"id": "ticket-42"}]}`, field)
+			}
+		}))
+		defer server.Close()
+		d := &deployment{T: t, dir: t.TempDir()}
+		output := d.run("PAWL_TOKEN=" + strings.Repeat("t", 32) + " pawl " + command + " --json --server " + server.URL)
+		if !strings.Contains(output, "ticket-42") {
+			t.Errorf("after %d pages, pawl %s printed %s", pages.Load(), command, output)
+		}
 	}
 }

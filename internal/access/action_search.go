@@ -23,8 +23,9 @@ type OtherActions struct {
 // SearchOtherActions completes the first page of a search of all operations. A request, its grant, and its operation
 // share one ID, so it lists each action once, and omits those in listed. It requires Audit.
 func (s *Session) SearchOtherActions(ctx context.Context, q Query, listed []Row) (found OtherActions, _ error) {
-	q.View = Unused
-	grants, err := s.Search(ctx, q)
+	unused := q
+	unused.View = Unused
+	grants, err := s.Search(ctx, unused)
 	if err != nil {
 		return found, err
 	}
@@ -69,7 +70,8 @@ func (s *Session) searchUnlistedRequests(ctx context.Context, q Query) (api.Revi
 		Requester: q.Principal,
 		Titles:    q.Titles,
 		Omits: func(known driver.Known) bool {
-			return known.Operation != nil && matchesWords(words, known.Operation.Brief())
+			op := known.Operation
+			return op != nil && s.matchesQuery(q, op.Brief(), known.Now) && matchesWords(words, op.Brief())
 		},
 	}}
 	if q.Kind != "" {

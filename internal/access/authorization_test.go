@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/desk"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/memstore"
 )
 
@@ -92,7 +93,7 @@ func TestWhoActsAndWhatTheySee(t *testing.T) { // [Q3, S1]
 		}
 	}
 	const table = "testdata/authorization.txt"
-	if os.Getenv("PAWL_RENEW") == "1" {
+	if needtest.Getenv("PAWL_RENEW") == "1" {
 		must.Succeed(t, os.WriteFile(table, []byte(got.String()), 0o644))
 	}
 	if diff := cmp.Diff(string(must.Value(os.ReadFile(table))), got.String()); diff != "" {

@@ -47,5 +47,22 @@ func RequestPages(f approvals.Filter, list RequestLister) iter.Seq2[ReviewList, 
 	}
 }
 
-// HasPeriod reports whether f selects requests by the times of their events.
-func HasPeriod(f approvals.Filter) bool { return !f.Since.IsZero() || !f.Until.IsZero() }
+// defaultRequestsPerPage is the size of a page of requests whose filter has no limit.
+const defaultRequestsPerPage = 50
+
+// FillRequests is like [FillOperations] for approval requests. f must have no limit.
+func FillRequests(f approvals.Filter, list RequestLister) (ReviewList, error) {
+	filled, err := list(f)
+	for err == nil && filled.Next != "" && len(filled.Approvals) < defaultRequestsPerPage {
+		f.Cursor = filled.Next
+		f.Limit = defaultRequestsPerPage - len(filled.Approvals)
+		var page ReviewList
+		page, err = list(f)
+		filled.Approvals = append(filled.Approvals, page.Approvals...)
+		filled.Next = page.Next
+	}
+	if err != nil {
+		return ReviewList{}, err
+	}
+	return filled, nil
+}

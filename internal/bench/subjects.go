@@ -64,43 +64,13 @@ func (p *Pawl) Calls() int { return int(p.provider.calls.Load()) }
 // KeyWorkload returns a workload that runs each operation with an idempotency key.
 func (p *Pawl) KeyWorkload() *Workload {
 	return &Workload{Name: "Pawl, with a key", Do: func(ctx context.Context, n int) error {
-		return p.execute(ctx, pawl.Key(fmt.Sprint("order-", n)))
+		return p.Complete(ctx, pawl.Key(fmt.Sprint("order-", n)))
 	}}
 }
 
-// GrantWorkload returns a workload that runs each operation with a stored grant. Issuing the grants isn't measured.
-func (p *Pawl) GrantWorkload() *Workload {
-	return &Workload{
-		Name: "Pawl, with a stored grant",
-		Prepare: func(ctx context.Context, from, to int) error {
-			return Each(ctx, from, to, func(ctx context.Context, n int) error {
-				_, err := p.Issue(ctx, pawl.Approval{
-					ID: fmt.Sprint("ticket-", n), By: "bob", For: Alice(), Intent: NewCredit(),
-				})
-				return err
-			})
-		},
-		Do: func(ctx context.Context, n int) error {
-			return p.execute(ctx, pawl.Grant{ID: fmt.Sprint("ticket-", n)})
-		},
-	}
-}
-
-// RejectionWorkload returns a workload that measures rejections. Each request names a different grant that doesn't
-// exist.
-func (p *Pawl) RejectionWorkload() *Workload {
-	return &Workload{Name: "Pawl, a new rejection", Do: func(ctx context.Context, n int) error {
-		err := p.execute(ctx, pawl.Grant{ID: fmt.Sprint("none-", n)})
-		if errors.Is(err, pawl.ErrRefused) {
-			return nil
-		}
-		return fmt.Errorf("the request should have been rejected: %w", err)
-	}}
-}
-
-// execute runs one operation to completion. It retries an unconfirmed request, and waits for the outcome if a
+// Complete runs one operation to completion. It retries an unconfirmed request, and waits for the outcome if a
 // concurrent request or recovery is performing the action.
-func (p *Pawl) execute(ctx context.Context, under pawl.SingleUse) error {
+func (p *Pawl) Complete(ctx context.Context, under pawl.SingleUse) error {
 	r := pawl.Request{Under: under, Caller: Alice(), Intent: NewCredit()}
 	_, err := p.Execute(ctx, r)
 	for errors.Is(err, pawl.ErrNotConfirmed) && ctx.Err() == nil {

@@ -58,18 +58,6 @@ func Object(raw []byte, limit int) ([]byte, error) {
 	return document, nil
 }
 
-// Validate returns nil if raw is a JSON object that [Object] would accept, except that limit applies to the size of raw
-// itself. It doesn't retain raw and allocates little, so it is suitable for whole request bodies.
-//
-// Every error is an [*Error].
-func Validate(raw []byte, limit int) error {
-	if len(raw) > limit {
-		return &Error{Reason: ReasonTooLarge}
-	}
-	_, err := validateDocument(raw)
-	return err
-}
-
 // isTooLarge reports whether raw exceeds the input size allowed for an output limit. It divides instead of multiplying,
 // so that a large limit can't overflow.
 func isTooLarge(raw []byte, limit int) bool {

@@ -401,6 +401,31 @@ func TestAFailureWithNullSettlesNothing(t *testing.T) {
 	})
 }
 
+func TestOutcomeWakesAWaiterBeforeItsNextPoll(t *testing.T) {
+	scenario(t, func(w *fixture) {
+		answered := make(chan struct{})
+		p := w.start(w.newHandler(func(h *bankHandler) {
+			h.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+				<-answered
+				return pawl.Succeeded("paid"), nil
+			}
+		}))
+		r, ended := keyRequest("slow"), make(chan error, 2)
+		for _, call := range []func(context.Context, pawl.Request) (pawl.Operation, error){p.Execute, p.Wait} {
+			go func() {
+				_, err := call(w.Context(), r)
+				ended <- err
+			}()
+			synctest.Wait()
+		}
+		close(answered)
+		if synctest.Wait(); len(ended) != 2 { // no time has passed
+			w.Errorf("%d of 2 calls have ended", len(ended))
+		}
+		w.must(errors.Join(<-ended, <-ended))
+	})
+}
+
 func TestWaitBlocksUntilAnOperatorResolves(t *testing.T) {
 	scenario(t, func(w *fixture) {
 		p := w.start(w.newHandler(func(h *bankHandler) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // An application often names a user alice, while her token names her alice@example.com. Nothing proves that the two are
@@ -26,14 +26,14 @@ func (p *People) isMailboxOf(bare, addressed userNames) bool {
 	if bare.email == "" { // otherwise, isLinkedUser compares the whole address
 		names = append(names, bare.username)
 	}
-	addresses := append([]string{addressed.name, addressed.email}, p.aliasNames[spelling.Fold(addressed.name)]...)
+	addresses := append([]string{addressed.name, addressed.email}, p.aliasNames[lookalike.Fold(addressed.name)]...)
 	return slices.ContainsFunc(addresses, func(address string) bool {
 		mailbox, _, isAddress := strings.Cut(address, "@")
 		if !isAddress || mailbox == "" {
 			return false
 		}
 		return slices.ContainsFunc(names, func(name string) bool {
-			if !spelling.Alike(name, mailbox) {
+			if !lookalike.Alike(name, mailbox) {
 				return false
 			}
 			return !p.listsEither(name, bare.name) || !p.listsEither(address, addressed.name)

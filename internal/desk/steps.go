@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // A rule with ThenRole has two steps. Each approval records its step, and counts only there. The steps share one list
@@ -44,7 +44,7 @@ func (r rule) totalPeople() int {
 // checkSteps validates ThenRole.
 func (r rule) checkSteps() error {
 	const key = "then_role (ThenRole in Go)"
-	switch flaw := spelling.DescribeNonNormalized(r.ThenRole); {
+	switch flaw := lookalike.DescribeNonNormalized(r.ThenRole); {
 	case r.ThenRole == "":
 		return nil
 	case r.Free || r.requesterCanApprove():

@@ -27,7 +27,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 const (
@@ -57,7 +57,7 @@ func Open(location string) (Source, error) {
 	}
 	u, err := url.Parse(location)
 	if err != nil {
-		return nil, fmt.Errorf("%q isn't a valid URL%s", secret.RedactURL(location), spelling.Hint(location))
+		return nil, fmt.Errorf("%q isn't a valid URL%s", secret.RedactURL(location), lookalike.Hint(location))
 	}
 	ip := net.ParseIP(u.Hostname())
 	local := u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/httpclient"
 	"github.com/pawl-go/pawl/internal/secret"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 const (
@@ -140,7 +140,7 @@ func (r *remoteKeySet) fetch(ctx context.Context) ([]byte, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the JWK set's URL responded with %s%s", response.Status, spelling.Hint(r.address))
+		return nil, fmt.Errorf("the JWK set's URL responded with %s%s", response.Status, lookalike.Hint(r.address))
 	}
 	raw, err := io.ReadAll(io.LimitReader(response.Body, maxSetSize+1))
 	if len(raw) > maxSetSize {

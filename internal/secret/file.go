@@ -20,7 +20,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 const (
@@ -38,7 +38,7 @@ var ErrNotText = errors.New("is binary, is UTF-16 without a byte order mark, " +
 func ReadText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, spelling.Hint(path))
+		return nil, fmt.Errorf("%w%s", err, lookalike.Hint(path))
 	}
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))

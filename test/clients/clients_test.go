@@ -168,7 +168,7 @@ func need(t *testing.T, program string) {
 
 func TestStripeNodeRetriesActOnce(t *testing.T) {
 	need(t, "node")
-	dir, err := filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "clients"))
+	dir, err := filepath.Abs(filepath.Join(cmp.Or(needtest.Getenv("PAWL_CACHE"), "../../.cache"), "clients"))
 	must.Succeed(t, err)
 	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
 		needtest.Missing(t, "stripe-node isn't installed; run make setup")

@@ -17,7 +17,7 @@ import (
 // Compose merges the files differently from a plain YAML parser. Its command config needs no engine.
 func TestComposeLoadsTheDocumentedFiles(t *testing.T) {
 	needtest.SecondTier(t, needtest.Deployment)
-	cache := must.Value(filepath.Abs(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache")))
+	cache := must.Value(filepath.Abs(cmp.Or(needtest.Getenv("PAWL_CACHE"), "../../.cache")))
 	compose := filepath.Join(cache, "docker-compose-2.40.1/bin/docker-compose")
 	if _, err := os.Stat(compose); err != nil {
 		needtest.Missing(t, "Docker Compose isn't installed; run make setup")

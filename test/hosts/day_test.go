@@ -19,6 +19,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // A scripted day of work has the same results with and without the proxy, and the user only has to approve [T1] [T2].
@@ -26,7 +27,7 @@ func TestScriptedDayHasSameResultsBehindTheProxy(t *testing.T) {
 	t.Parallel()
 	steps := shortScript()
 	if isFullRun() {
-		seed := must.Value(strconv.ParseUint(cmp.Or(os.Getenv("PAWL_SEED"), "1"), 10, 64))
+		seed := must.Value(strconv.ParseUint(cmp.Or(needtest.Getenv("PAWL_SEED"), "1"), 10, 64))
 		t.Logf("PAWL_SEED=%d", seed)
 		steps = script(seed, 200)
 	}

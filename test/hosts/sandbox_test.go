@@ -38,13 +38,13 @@ func TestMain(m *testing.M) {
 }
 
 // isFullRun reports whether the tests that take minutes run too. make hosts turns that on.
-func isFullRun() bool { return os.Getenv("PAWL_HOSTS") == "1" }
+func isFullRun() bool { return needtest.Getenv("PAWL_HOSTS") == "1" }
 
 // installDir returns a directory that the set-up has filled.
 func installDir(t *testing.T, name string) string {
 	t.Helper()
 	needtest.SecondTier(t, needtest.Languages)
-	dir := must.Value(filepath.Abs(filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), name)))
+	dir := must.Value(filepath.Abs(filepath.Join(cmp.Or(needtest.Getenv("PAWL_CACHE"), "../../.cache"), name)))
 	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
 		needtest.Missing(t, "%s isn't installed; run make setup, or for the hosts, make hosts", name)
 	}

@@ -145,7 +145,7 @@ func TestSQLite_SecondLibraryLosesNothing(t *testing.T) { // [A17]
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if path := os.Getenv(sharedFileVariable); path != "" {
+			if path := needtest.Getenv(sharedFileVariable); path != "" {
 				scenario(&shop{T: t, path: path})
 				return
 			}

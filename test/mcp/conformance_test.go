@@ -26,7 +26,7 @@ import (
 // CI.
 func npmPackagesDir(t *testing.T) string {
 	t.Helper()
-	dir := os.Getenv("PAWL_MCP_PACKAGES")
+	dir := needtest.Getenv("PAWL_MCP_PACKAGES")
 	if dir == "" {
 		t.Skip("this test needs programs from npm; run make conformance")
 	}

@@ -43,7 +43,7 @@ func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
 func newMachine(t *testing.T) machine {
 	t.Helper()
 	m := machine{root: releasedtest.Root(t), path: t.TempDir(), dist: t.TempDir()}
-	m.sdk = filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(m.root, ".cache")), "sdk")
+	m.sdk = filepath.Join(cmp.Or(needtest.Getenv("PAWL_CACHE"), filepath.Join(m.root, ".cache")), "sdk")
 	for _, part := range []string{"python", "node", "npm"} {
 		if _, err := os.Stat(filepath.Join(m.sdk, part, "installed")); err != nil {
 			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")

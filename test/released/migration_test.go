@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
@@ -89,7 +89,7 @@ func TestMigrationKeepsEveryRow(t *testing.T) { // [A18]
 			})
 		}
 	}
-	commits := strings.Fields(os.Getenv("PAWL_TEST_RELEASES"))
+	commits := strings.Fields(needtest.Getenv("PAWL_TEST_RELEASES"))
 	if len(commits) == 0 {
 		releasedtest.RunSince(t, releasedtest.V01, test)
 	}

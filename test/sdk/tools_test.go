@@ -24,7 +24,7 @@ type tools struct {
 func requireTools(t *testing.T) tools {
 	t.Helper()
 	needtest.SecondTier(t, needtest.Languages)
-	cache := absolute(t, cmp.Or(os.Getenv("PAWL_CACHE"), "../../.cache"), "sdk")
+	cache := absolute(t, cmp.Or(needtest.Getenv("PAWL_CACHE"), "../../.cache"), "sdk")
 	for _, name := range []string{"python", "node", "npm"} {
 		if _, err := os.Stat(filepath.Join(cache, name, "installed")); err != nil {
 			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")

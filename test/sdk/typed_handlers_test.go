@@ -3,11 +3,11 @@ package sdk
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"strings"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // kindVariable has the kind of the intent types below. A type determines its kind, so each process has only one.
@@ -15,7 +15,7 @@ const kindVariable = "PAWL_TEST_KIND"
 
 type ofProcessKind struct{}
 
-func (ofProcessKind) Kind() string { return os.Getenv(kindVariable) }
+func (ofProcessKind) Kind() string { return needtest.Getenv(kindVariable) }
 
 // The versions of an intent in deploy_test.go.
 type (

@@ -120,7 +120,7 @@ func (c *cluster) createProbeGate(storeURL string) {
 	_, create, shown := c.docSnippets()
 	await(c, "pawl check shows the guarantee", func() error {
 		cmd := exec.Command("sh", "-ec", create)
-		cmd.Env = []string{"PATH=" + os.Getenv(programsVariable), "PAWL_STORE=" + storeURL, "PAWL_SCHEMA=witness"}
+		cmd.Env = []string{"PATH=" + needtest.Getenv(programsVariable), "PAWL_STORE=" + storeURL, "PAWL_SCHEMA=witness"}
 		if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte(shown)) {
 			return fmt.Errorf("%v: %s", err, out)
 		}

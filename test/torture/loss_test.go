@@ -339,7 +339,7 @@ func TestTortureOfAnAsynchronousCluster(t *testing.T) { // [A22, A23]
 		t.Skipf("this test needs %s", lengthVariable)
 	}
 	needCluster(t)
-	binary := os.Getenv(programsVariable)
+	binary := needtest.Getenv(programsVariable)
 	if !inSandbox() {
 		binary = releasedtest.BuildCurrent(t)
 	}

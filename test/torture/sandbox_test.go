@@ -26,7 +26,7 @@ import (
 // sandboxVariable names the only directory in which a sandbox mounts and writes.
 const sandboxVariable = "PAWL_TORTURE_SANDBOX"
 
-func inSandbox() bool { return os.Getenv(sandboxVariable) != "" && os.Getpid() == 1 }
+func inSandbox() bool { return needtest.Getenv(sandboxVariable) != "" && os.Getpid() == 1 }
 
 // namespaceAttributes gives a child process its own PID, IPC, and mount namespaces.
 func namespaceAttributes(extraCloneFlags uintptr) *syscall.SysProcAttr {
@@ -45,7 +45,7 @@ func sandbox(t *testing.T, env []string, do func(dir string)) {
 			os.Exit(1)
 		}()
 		syscall.Umask(0o022)
-		dir := os.Getenv(sandboxVariable)
+		dir := needtest.Getenv(sandboxVariable)
 		shell(t, `mount -t proc proc /proc; mount -t tmpfs -o size=12g,mode=755 tmpfs "$1"; ip link set lo up`, dir)
 		raisePriority(t)
 		do(dir)

@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 
 // faultDuration returns how long to inject faults. Zero selects the short form.
 func faultDuration(t *testing.T) time.Duration {
-	d, err := time.ParseDuration(cmp.Or(os.Getenv(lengthVariable), "0"))
+	d, err := time.ParseDuration(cmp.Or(needtest.Getenv(lengthVariable), "0"))
 	if err != nil || d < 0 {
 		t.Fatalf("%s must be a duration, such as 5m", lengthVariable)
 	}
@@ -58,11 +58,11 @@ func faultDuration(t *testing.T) time.Duration {
 func TestGuaranteesHoldUnderTorture(t *testing.T) { // [A1, A2, A3, A6, A8, A13, E5, O2, O5, R1]
 	t.Parallel()
 	needtest.SecondTier(t, needtest.Slow)
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedVariable), "1"), 10, 64)
+	seed, err := strconv.ParseUint(cmp.Or(needtest.Getenv(seedVariable), "1"), 10, 64)
 	if err != nil {
 		t.Fatalf("%s must be a number", seedVariable)
 	}
-	programs := os.Getenv(programsVariable)
+	programs := needtest.Getenv(programsVariable)
 	if !inSandbox() {
 		programs = build(t)
 		defer func() { fmt.Printf("All set-ups, with %s=%d:%v\n", seedVariable, seed, total(t, programs)) }()

@@ -17,7 +17,7 @@ import (
 func RequireEnv(tb testing.TB, root, name string) string {
 	tb.Helper()
 	needtest.SecondTier(tb, needtest.Languages)
-	dir := filepath.Join(cmp.Or(os.Getenv("PAWL_CACHE"), filepath.Join(root, ".cache")), "agents", name)
+	dir := filepath.Join(cmp.Or(needtest.Getenv("PAWL_CACHE"), filepath.Join(root, ".cache")), "agents", name)
 	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
 		needtest.Missing(tb, "the agent frameworks aren't installed; run make examples")
 	}

@@ -91,10 +91,18 @@ func TestIsolateEnvironmentKeepsOnlyTheVariablesOfTests(t *testing.T) {
 	for name := range want {
 		t.Setenv(name, "set")
 	}
+	for _, variable := range os.Environ() { // so that the end of the test restores each
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+		t.Setenv(hiddenPrefix+name, "")
+	}
 	IsolateEnvironment()
 	for name, value := range want {
-		if got := os.Getenv(name); got != value {
+		if got := Getenv(name); got != value {
 			t.Errorf("%s is %q, want %q", name, got, value)
+		}
+		if strings.HasPrefix(name, "PAWL_") && os.Getenv(name) != "" {
+			t.Errorf("a child process gets %s", name)
 		}
 	}
 }

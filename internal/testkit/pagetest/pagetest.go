@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // Read returns a file's text, with CRLF line endings converted to LF.
@@ -34,7 +36,7 @@ func Check(tb testing.TB, path, name string, lines []string) {
 	if got == want {
 		return
 	}
-	if os.Getenv("PAWL_RENEW") != "1" {
+	if needtest.Getenv("PAWL_RENEW") != "1" {
 		current := strings.Split(got, "\n")
 		missing := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 			return slices.Contains(current, line)

@@ -1,8 +1,9 @@
 package pgtest
 
 import (
-	"os"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
 // NewDatabase returns the URL of an empty database on the newest version. It uses the package's shared server if
@@ -10,7 +11,7 @@ import (
 func NewDatabase(tb testing.TB) string {
 	tb.Helper()
 	major := NewestVersion(tb)
-	if os.Getenv(sharedVariable(major)) != "" {
+	if needtest.Getenv(sharedVariable(major)) != "" {
 		return SharedServer(tb, major).Database(tb)
 	}
 	return Start(tb, major, nil).Database(tb)

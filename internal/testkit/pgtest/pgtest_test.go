@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
@@ -99,7 +100,7 @@ func TestNetworkInterceptsAndCutsConnections(t *testing.T) {
 func TestServersStopWhenTestProcessDies(t *testing.T) {
 	const variable = "PAWL_PGTEST_ABANDON"
 	major := pgtest.NewestVersion(t)
-	if os.Getenv(variable) != "" {
+	if needtest.Getenv(variable) != "" {
 		dir := query(t, pgtest.Start(t, major, nil).DSN("postgres", "postgres"),
 			"SELECT current_setting('unix_socket_directories')")
 		_, _ = os.Stdout.WriteString("\n" + dir + "\n")

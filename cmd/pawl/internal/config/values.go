@@ -7,7 +7,7 @@ import (
 
 	yaml "go.yaml.in/yaml/v4"
 
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 var (
@@ -17,7 +17,7 @@ var (
 
 // warnOfStrayCharacter warns if a name or value starts or ends with an invisible character or a quote.
 func (c *Config) warnOfStrayCharacter(n *yaml.Node, name string) {
-	if stray := spelling.StrayChar(n.Value); stray != "" {
+	if stray := lookalike.StrayChar(n.Value); stray != "" {
 		c.warnings = append(c.warnings, linePrefix(n.Line)+name+" has "+stray+", which counts as a part of it")
 	}
 }

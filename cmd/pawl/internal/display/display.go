@@ -15,7 +15,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // A Token is a secret that the user copies, so it is printed exactly as it is.
@@ -99,7 +99,7 @@ func (LogWriter) Write(lines []byte) (int, error) {
 }
 
 // escape replaces line feeds and misleading characters with their code points. Escaping twice does no harm.
-func escape(s string) string { return spelling.Reveal(s) }
+func escape(s string) string { return lookalike.Reveal(s) }
 
 // escapeLines is like escape, but keeps line feeds.
 func escapeLines(s string) string {

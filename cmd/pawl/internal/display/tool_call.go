@@ -13,8 +13,8 @@ import (
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 	"github.com/pawl-go/pawl/internal/text/readable"
-	"github.com/pawl-go/pawl/internal/text/spelling"
 	"github.com/pawl-go/pawl/internal/toolcall"
 )
 
@@ -54,7 +54,7 @@ func toolCallView(r approvals.Review, call toolCall, width int) string {
 	diffs := formatDiffs(readable.Diffs(call.Arguments), width)
 	tail := formatHistory(r, indent, width)
 	if warnings != "" {
-		tail += "\n" + wrapWords("! ", "! ", escape(spelling.NormalizeWhitespace(warnings)), width)
+		tail += "\n" + wrapWords("! ", "! ", escape(lookalike.NormalizeWhitespace(warnings)), width)
 	}
 	tail += formatRemarks(r, width)
 
@@ -216,7 +216,7 @@ func UnknownOutcome(r approvals.Review, flags string) string {
 	if IsSafeToPaste(r.ID) && r.Tenant == "" {
 		id = r.ID
 	}
-	reason := truncateChars(spelling.NormalizeWhitespace(r.Reason), maxExcerptChars)
+	reason := truncateChars(lookalike.NormalizeWhitespace(r.Reason), maxExcerptChars)
 	return "\n" + wrapWords("Unknown outcome: ", "  | ", escape(fmt.Sprintf("%s: %q", id, reason)), width) +
 		Sprintf("  To see the call:    pawl approvals %s%s\n", id, flags) +
 		Sprintf("  If it took effect:  pawl resolve %s succeeded --reason TEXT%s\n", id, flags) +

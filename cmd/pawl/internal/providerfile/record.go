@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/place"
+	"github.com/pawl-go/pawl/internal/fieldpath"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -88,7 +88,7 @@ func (r recordReader) readDetails(s schema, approved map[string]json.RawMessage)
 		path, hasPath := r.paths[f.name]
 		switch {
 		case hasPath:
-			found := place.Find(r.record, path)
+			found := fieldpath.Find(r.record, path)
 			if found == nil && !r.allowMissing {
 				return nil, providerErrorf("the provider's record has no detail at %q", path)
 			}
@@ -126,7 +126,7 @@ func selectApprovedFields(approved, found json.RawMessage) json.RawMessage {
 // normalizeMoney returns approved if found is the same money in another notation, and otherwise found. A provider file
 // converts no amount, so in a response from its API, even the number 250 is the approved "250.00".
 func (r recordReader) normalizeMoney(name string, approved, found json.RawMessage) json.RawMessage {
-	if text := place.Text(found); !r.keepNumbers && text != "" && rules.SameMoney(name, place.Text(approved), text) {
+	if text := fieldpath.Text(found); !r.keepNumbers && text != "" && rules.SameMoney(name, fieldpath.Text(approved), text) {
 		return approved
 	}
 	return found

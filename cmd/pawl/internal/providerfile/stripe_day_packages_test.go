@@ -75,7 +75,7 @@ func newPackageClient(d *stripeDay, language, exampleModule string) *packageClie
 func (c *packageClient) command(language, exampleModule string) *exec.Cmd {
 	needtest.SecondTier(c.T, needtest.Languages)
 	root := must.Value(filepath.Abs("../../../.."))
-	tools := cmp.Or(os.Getenv("PAWL_CACHE"), root+"/.cache") + "/sdk"
+	tools := cmp.Or(needtest.Getenv("PAWL_CACHE"), root+"/.cache") + "/sdk"
 	if _, err := os.Stat(tools + "/npm/installed"); err != nil {
 		needtest.Missing(c.T, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
 	}

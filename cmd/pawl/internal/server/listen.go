@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawl-go/pawl/cmd/pawl/internal/config"
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/text/spelling"
+	"github.com/pawl-go/pawl/internal/text/lookalike"
 )
 
 // listen opens a TCP listener. setting is the key or flag that supplied the address, for error messages.
@@ -21,7 +21,7 @@ func listen(ctx context.Context, setting, address string) (net.Listener, error) 
 
 func listenError(setting, address string, err error) error {
 	return driver.Errorf(driver.ErrMisconfigured,
-		"cannot serve: %w%s; choose another address with %s", err, spelling.Hint(address), setting)
+		"cannot serve: %w%s; choose another address with %s", err, lookalike.Hint(address), setting)
 }
 
 // checkAddresses returns an error if this host can't listen on the configured addresses, or if they conflict. It

@@ -1,5 +1,5 @@
-// Package nearest finds the closest valid values of durations, so that an error can say what to set them to.
-package nearest
+// Package durationhint finds the closest valid values of durations, so that an error can say what to set them to.
+package durationhint
 
 import (
 	"fmt"

@@ -1,9 +1,9 @@
-// Package spelling detects invisible characters and Unicode differences that make distinct strings look the same. They
+// Package lookalike detects invisible characters and Unicode differences that make distinct strings look the same. They
 // typically come from copying and pasting, Windows line endings, and keyboards that enter é as two code points.
 //
 // Start with spelling.go, which normalizes and compares names ([Normalize], [Alike]) and describes stray characters for
 // error messages. misleading.go finds characters that could hide or disguise text that a user reads ([Misleading]).
-package spelling
+package lookalike
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package place
+package fieldpath
 
 import (
 	"encoding/json"

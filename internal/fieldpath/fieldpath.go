@@ -1,8 +1,8 @@
-// Package place looks up values in a provider's JSON by field path (a "place"). Start with [Find].
+// Package fieldpath looks up values in a provider's JSON by field path. Start with [Find].
 //
 // A path is a list of field names separated by dots, such as data.refund.id. In an array, a number selects an element,
 // starting at 0. A field name can itself contain dots, as in @odata.id.
-package place
+package fieldpath
 
 import (
 	"bytes"
