@@ -25,7 +25,7 @@ func BenchmarkBurst(b *testing.B) {
 			{name: baseline(b).String(), client: start(b, flowVariant{program: f.released, pawlPackage: basePackage})},
 		}
 		runBursts(b, bursts, 9, 2000)
-		publish(b, "burst", burstTable(b, bursts[:3]))
+		printLines(burstTable(b, bursts[:3]))
 		for _, line := range burstTable(b, []*burst{bursts[3], bursts[1]}) {
 			progress("%s", line)
 		}
@@ -39,7 +39,7 @@ func BenchmarkBurst(b *testing.B) {
 			{name: "Pawl, `concurrency` 64", client: start(b, raised)},
 		}
 		runBursts(b, bursts, 3, 1600)
-		publish(b, "burst with a slow provider", burstTable(b, bursts))
+		printLines(burstTable(b, bursts))
 	})
 }
 

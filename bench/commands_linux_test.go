@@ -25,11 +25,12 @@ func BenchmarkCommands(b *testing.B) {
 	for range rounds {
 		runBurst(b, binary, commands, &total)
 	}
-	writeSection(b, "commands",
+	printLines([]string{
 		"| Failed commands | Failed actions of the application |",
 		"|---|---|",
 		fmt.Sprintf("| %d of %d | %d of %d |",
-			total.failedCommands, commands*rounds, total.failedActions, total.actions))
+			total.failedCommands, commands*rounds, total.failedActions, total.actions),
+	})
 }
 
 type burstCounts struct{ failedCommands, actions, failedActions int }

@@ -216,7 +216,7 @@ func BenchmarkDistance(b *testing.B) {
 	g := latencyGroup(b, startPostgres(b))
 	g.perCaller = 2 * time.Millisecond
 	g.measure(b, 15, 150*time.Millisecond)
-	writeSection(b, "distance", slices.Concat(g.table(), []string{"", g.note()})...)
+	printLines(slices.Concat(g.table(), []string{"", g.note()}))
 	printLines(openLoopTable(b, g, 15, 600*time.Millisecond))
 }
 

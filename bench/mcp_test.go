@@ -42,8 +42,7 @@ func BenchmarkFreeToolCall(b *testing.B) {
 	must.Succeed(b, err)
 	kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
 	must.Succeed(b, err)
-	writeSection(b, "mcp",
-		append(lines, "", fmt.Sprintf("The proxy needed at most %.0f MB of memory.", kib*1024/1e6))...)
+	printLines(append(lines, "", fmt.Sprintf("The proxy needed at most %.0f MB of memory.", kib*1024/1e6)))
 }
 
 func serveTool() {

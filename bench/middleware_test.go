@@ -51,5 +51,5 @@ func BenchmarkMiddleware(b *testing.B) {
 	for range 5 {
 		g.measure(b, 5, 200*time.Millisecond)
 	}
-	writeSection(b, "middleware", g.table()...)
+	printLines(g.table())
 }

@@ -290,5 +290,5 @@ func BenchmarkWaiters(b *testing.B) {
 			lines = append(lines, way.measure(b, server, 500, 80))
 		})
 	}
-	publish(b, "waiters", lines)
+	printLines(lines)
 }

@@ -196,5 +196,10 @@ func TestTablesHaveEveryRouteAndCommand(t *testing.T) {
 	for _, command := range commands() {
 		measured[strings.Fields(command)[0]] = true
 	}
-	check(find("docs/reference/command-line.md", "(?m)^\\| `pawl ([a-z-]+)[^`]*` \\|"), measured)
+	names := find("cmd/pawl/main.go", "(?m)^\t(\\w+) +\\w+Command +`cmd:\"\" group:")
+	wordStart := regexp.MustCompile(`([a-z])([A-Z])`)
+	for i, field := range names {
+		names[i] = strings.ToLower(wordStart.ReplaceAllString(field, "$1-$2"))
+	}
+	check(names, measured)
 }

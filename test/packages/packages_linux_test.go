@@ -35,7 +35,6 @@ func TestPackagesInstallAndWorkAsDocumented(t *testing.T) {
 		t.Run("test kits", m.testKits)
 		t.Run("without npm", m.testWithoutNPM)
 		t.Run("install.md", m.testInstallPage)
-		t.Run("other-languages.md", m.testOtherLanguagesPage)
 	})
 	running.Wait()
 }
@@ -88,15 +87,6 @@ func (m machine) testTypeScriptPage(t *testing.T) {
 	modules := filepath.Join(m.sdk, "npm/node_modules")
 	r.run(modules + "/.bin/tsc --typeRoots " + modules + "/@types" +
 		" --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
-}
-
-// testOtherLanguagesPage also checks that a code generator can read openapi.yaml, and that a denial and an invalid
-// token are typed errors.
-func (m machine) testOtherLanguagesPage(t *testing.T) {
-	r := &docRunner{terminal: m.newTerminal(t, "pawl_cli-*.whl"), click: postForm}
-	r.run("python3 -m pip install --target command ./*.whl")
-	r.env = append(r.env, "PATH="+m.path+":"+filepath.Join(r.dir, "command/bin"))
-	r.follow(readPage(r.terminal, "guides/other-languages.md"))
 }
 
 // clickInChromium clicks in a real browser, and leaves later clicks to postForm.

@@ -3,11 +3,15 @@ package released
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/pagetest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
+
+var savedIDsBlock = regexp.MustCompile("pawl admin-log --lost >[^`]*")
 
 // testStoppedStore checks that the previous release neither answers nor starts while a failover has stopped the store,
 // and that it continues after the repair.
@@ -40,8 +44,9 @@ func (v versions) testStoppedStore(t *testing.T) { // [A23]
 	}
 
 	f.pawl(v.current, "invalidate-grants")
-	write(t, f.dir, "lost.csv", f.pawl(v.current, "admin-log", "--lost"))
-	f.pawl(v.current, "import", "lost.csv", "--ids-never-reused")
+	const definePawl = `pawl() { "$0" "$@" --config pawl.yaml; }` + "\n"
+	importSavedIDs := savedIDsBlock.FindString(pagetest.Read(t, "../../docs/operating/restore.md"))
+	output(t, command(t, f.dir, "sh", "-ec", definePawl+importSavedIDs, v.current))
 	if out := f.pawl(v.current, "resume", "pawl.store"); !strings.Contains(out, "can't know whether") {
 		t.Errorf("pawl resume printed %s", out)
 	}

@@ -251,7 +251,7 @@ func TestExampleIsValidAndHasEveryKey(t *testing.T) {
 // Each installation method has a valid configuration, in which no credential can authorize its own actions.
 func TestInstalledConfigurations(t *testing.T) {
 	paths := []string{"../../../../deploy/pawl.yaml", "../../../../deploy/compose/pawl.yaml"}
-	for _, name := range []string{"docker.md", "systemd.md"} {
+	for _, name := range []string{"docker.md", "install.md"} {
 		page, err := os.ReadFile("../../../../docs/operating/" + name)
 		match := regexp.MustCompile(`(?s)<<END(.*?)END`).FindSubmatch(page)
 		if match == nil {
