@@ -118,7 +118,8 @@ func TestCopiedTextFindsOnlyItsAction(t *testing.T) {
 		"…":                               nil,
 	} {
 		s.wantRows(s.signIn("bob").search("operations", words), want...)
-		if got := s.signIn("bob").search(cancelForm, words).findAll(`name="id" value="([^"]*)"`); len(got) != len(want) {
+		got := s.signIn("bob").search(cancelForm, words).findAll(`name="id" value="([^"]*)"`)
+		if len(got) != len(want) {
 			t.Errorf("for %s, the cancel form has %d actions, want %q", words, len(got), want)
 		}
 	}
@@ -162,9 +163,8 @@ func TestApprovedByOmitsOnlyARetractedApproval(t *testing.T) {
 	for name, denier := range map[string]string{"retracted": "bob", "overruled": "carol"} {
 		s.ask("alice", name, moneyIntent("payout.send", "5.00", name), "")
 		s.answer("bob", name, true, "")
-		must.Value(s.as(denier).Answer(t.Context(), api.Answer{
-			Seen: cmp.Or(must.Value(s.as(denier).Review(t.Context(), name, nil)).Seen, s.ids[name]), Approve: new(false),
-		}))
+		seen := cmp.Or(must.Value(s.as(denier).Review(t.Context(), name, nil)).Seen, s.ids[name])
+		must.Value(s.as(denier).Answer(t.Context(), api.Answer{Seen: seen, Approve: new(false)}))
 	}
 	s.wantRows(s.signIn("bob").get("requests?by=bob"), "overruled")
 	s.signIn("bob").get("requests.csv?by=bob").wantText(200, "overruled", "!retracted")

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
-	"github.com/pawl-go/pawl/internal/desk"
+	"github.com/pawl-go/pawl/internal/access"
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
@@ -20,7 +20,7 @@ type titleSearch struct {
 }
 
 // searchedTitle returns the matcher for the search in the URL, or nil if there is none.
-func (v *pageContext) searchedTitle() desk.TitleMatcher {
+func (v *pageContext) searchedTitle() access.TitleMatcher {
 	if v.Value("q") == "" {
 		return nil
 	}
@@ -32,7 +32,7 @@ func foldTitle(title string) string {
 	return strings.Trim(strings.Join(strings.Fields(strings.ToLower(title)), " "), `."“”`)
 }
 
-// IsTitleOf implements desk.TitleMatcher. Only a whole title matches.
+// IsTitleOf implements access.TitleMatcher. Only a whole title matches.
 func (s *titleSearch) IsTitleOf(i driver.Intent) bool {
 	fits, isKnown := s.fits[i.Kind]
 	if !isKnown {

@@ -106,8 +106,9 @@ func (s *Store) readWitnessed(
 		scanRow: func(r pgx.Rows) error { return r.Scan(&current) },
 	}, statement{sql: s.sql["witnessed"], args: []any{ids}, scanRow: scanColumns(func(c columns) {
 		row := &driver.Operation{
-			ID: c.id(), CreatedAt: c.time(), CallBy: c.time(), RecoverAt: c.time(), Status: driver.Status(c.number()),
-			Fence: uint64(c.number()), Entries: int(c.number()), Permits: int(c.number()), Permitted: uint64(c.number()),
+			ID: c.id(), CreatedAt: c.time(), CallBy: c.time(), RecoverAt: c.time(),
+			Status: driver.Status(c.number()), Fence: uint64(c.number()), Entries: int(c.number()),
+			Permits: int(c.number()), Permitted: uint64(c.number()),
 		}
 		rows[row.ID] = row
 	})})
@@ -161,8 +162,10 @@ func findMissing(writes []confirmedWrite, rows map[driver.OperationID]*driver.Op
 // returns their number.
 func (s *Store) saveLost(ctx context.Context, tx session, m missingWrites) (saved int, _ error) {
 	err := tx.run(ctx, statement{sql: s.sql["lock_meta"]}, statement{
-		sql:     s.sql["save_lost"],
-		args:    []any{m.ids, m.kinds, m.claims, m.created, witnessedFor, stopOffset, rules.KindStore, auditlog.StopReason},
+		sql: s.sql["save_lost"],
+		args: []any{
+			m.ids, m.kinds, m.claims, m.created, witnessedFor, stopOffset, rules.KindStore, auditlog.StopReason,
+		},
 		scanRow: func(r pgx.Rows) error { return r.Scan(&saved) },
 	})
 	return saved, err

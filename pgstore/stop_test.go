@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
+	"github.com/pawl-go/pawl/internal/wait"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -379,7 +380,7 @@ func TestWitnessKeepsOnlyTheLatestWrites(t *testing.T) { // [A22]
 	for i := range witnessedWrites + 3 {
 		w.add([32]byte{}, &driver.Operation{Entries: i}, nil)
 	}
-	w.writes[w.next].at = time.Now().Add(-witnessedFor)
+	w.writes[w.next].age = wait.Stopwatch{} // reports centuries
 	got := w.recent()
 	if len(got) != witnessedWrites-1 || got[0].entries != witnessedWrites+2 || got[len(got)-1].entries != 4 {
 		t.Errorf("got %d writes, from %d down to %d", len(got), got[0].entries, got[len(got)-1].entries)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/wait"
 )
 
 // The limits of a witness. It then takes about 3 MB.
@@ -21,7 +22,7 @@ type confirmedWrite struct {
 	id    driver.OperationID
 	kind  string
 	claim [32]byte // the hash of its key's claim, or zeros
-	at    time.Time
+	age   wait.Stopwatch
 
 	created time.Time // tells the operation from a later one under its ID
 	fence   uint64
@@ -55,7 +56,7 @@ type witness struct {
 // add remembers op, which the server has just confirmed. previous is the state that op has replaced, and can be nil.
 func (w *witness) add(secret [32]byte, op, previous *driver.Operation) {
 	write := confirmedWrite{
-		id: op.ID, kind: op.Intent.Kind, at: time.Now(),
+		id: op.ID, kind: op.Intent.Kind, age: wait.Start(),
 		created: op.CreatedAt, fence: op.Fence, entries: op.Entries, status: op.Status,
 	}
 	if previous != nil && previous.Permitted != op.Fence && op.Permitted == op.Fence {
@@ -78,7 +79,7 @@ func (w *witness) recent() []confirmedWrite {
 	writes := slices.Concat(w.writes[w.next:], w.writes[:w.next])
 	w.mu.Unlock()
 	slices.Reverse(writes)
-	return slices.DeleteFunc(writes, func(write confirmedWrite) bool { return time.Since(write.at) >= witnessedFor })
+	return slices.DeleteFunc(writes, func(write confirmedWrite) bool { return write.age.Elapsed() >= witnessedFor })
 }
 
 // hasRecent reports whether recent would return any write.
@@ -86,5 +87,5 @@ func (w *witness) hasRecent() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	count := len(w.writes)
-	return count > 0 && time.Since(w.writes[(w.next+count-1)%count].at) < witnessedFor
+	return count > 0 && w.writes[(w.next+count-1)%count].age.Elapsed() < witnessedFor
 }

@@ -187,7 +187,11 @@ func (s *storeCollector) readFacts() storeFacts {
 	ctx, cancel := context.WithTimeout(context.Background(), storeCheckTimeout)
 	defer cancel()
 	probed, err := access.Probe(ctx, s.store)
-	f := storeFacts{up: err == nil, stopped: driver.ReasonOf(err) == rules.ReasonStoreStopped, problems: len(probed.Problems)}
+	f := storeFacts{
+		up:       err == nil,
+		stopped:  driver.ReasonOf(err) == rules.ReasonStoreStopped,
+		problems: len(probed.Problems),
+	}
 	if !f.responded() {
 		return f
 	}

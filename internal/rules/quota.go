@@ -28,8 +28,8 @@ func CheckQuotaSlot(p driver.QuotaSlot, storeID [16]byte) error {
 	case p.Period <= 0:
 		return driver.Errorf(driver.ErrInvalid, "a quota's period must be positive, but this one is %v", p.Period)
 	case p.StoreID != storeID: // [A1]
-		return driver.Errorf(driver.ErrMisconfigured,
-			"the quota belongs to another store, so no slot was consumed; check the store's address, or restore a backup")
+		return driver.Errorf(driver.ErrMisconfigured, "the quota belongs to another store, so no slot was consumed; "+
+			"check the store's address, or restore a backup")
 	}
 	return nil
 }

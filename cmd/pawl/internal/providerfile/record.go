@@ -126,7 +126,8 @@ func selectApprovedFields(approved, found json.RawMessage) json.RawMessage {
 // normalizeMoney returns approved if found is the same money in another notation, and otherwise found. A provider file
 // converts no amount, so in a response from its API, even the number 250 is the approved "250.00".
 func (r recordReader) normalizeMoney(name string, approved, found json.RawMessage) json.RawMessage {
-	if text := fieldpath.Text(found); !r.keepNumbers && text != "" && rules.SameMoney(name, fieldpath.Text(approved), text) {
+	text := fieldpath.Text(found)
+	if !r.keepNumbers && text != "" && rules.SameMoney(name, fieldpath.Text(approved), text) {
 		return approved
 	}
 	return found
