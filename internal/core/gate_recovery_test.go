@@ -405,9 +405,9 @@ func TestOutcomeWakesAWaiterBeforeItsNextPoll(t *testing.T) {
 	scenario(t, func(w *fixture) {
 		answered := make(chan struct{})
 		p := w.start(w.newHandler(func(h *bankHandler) {
-			h.perform = func(context.Context, pawl.Call[credit]) (pawl.Outcome, error) {
+			h.perform = func(_ context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
 				<-answered
-				return pawl.Succeeded("paid"), nil
+				return pawl.Succeeded(w.bank.create(c.OperationID, c.Intent)), nil
 			}
 		}))
 		r, ended := keyRequest("slow"), make(chan error, 2)

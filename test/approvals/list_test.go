@@ -143,7 +143,7 @@ func TestInvalidFilters(t *testing.T) {
 		{Status: "open"},
 		{Status: "denied", Answerable: true},
 		{For: "a\x00"},
-		{Search: strings.Repeat("a ", 11)},
+		{Search: strings.Repeat("a ", 201)},
 		{Search: strings.Repeat("a", 2000)},
 		{Cursor: urgent},
 		{Cursor: newest, Order: approvals.ByExpiry},
