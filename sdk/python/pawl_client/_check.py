@@ -19,7 +19,7 @@ def requires_check(method: Method) -> Method:
         if not isinstance(keywords.get("check"), bool):
             raise Misconfigured(
                 f"{method.__name__}() needs check=True, which raises an error unless the action has succeeded, "
-                "or check=False, which returns every result as version 1.12 did, for code that reads next_step"
+                "or check=False, which returns every result, for code that reads next_step"
             )
 
     @functools.wraps(method)

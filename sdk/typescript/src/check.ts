@@ -20,7 +20,7 @@ export async function runWithCheck<V>(
   if (typeof check !== "boolean") {
     throw new Misconfigured(
       "once and execute need check: true, which throws unless the action has succeeded, " +
-        "or check: false, which returns every result as version 1.12 did, for code that reads nextStep",
+        "or check: false, which returns every result, for code that reads nextStep",
     );
   }
   const result = await run();
