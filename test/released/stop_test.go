@@ -52,7 +52,7 @@ func (v versions) testStoppedStore(t *testing.T) { // [A23]
 	}
 	f.older.expect(t, http.StatusOK, "alice", "/v1/operations", orderRequest("refund", "new"))
 	f.older.sendAs("alice", "/v1/operations", lost)
-	newer.expect(t, http.StatusConflict, "bob", "/v1/operations", lost)
+	newer.expect(t, http.StatusUnprocessableEntity, "bob", "/v1/operations", lost)
 	if got := strings.Join(f.bank.received(), ", "); got != "lost, new" {
 		t.Errorf("the provider's calls are %s", got)
 	}
