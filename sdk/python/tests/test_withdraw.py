@@ -16,4 +16,4 @@ class WithdrawTest(RefundTestCase):
             server.approve("refund-17")
             result = self.refund.withdraw("refund-17", user="alice")
         self.assertEqual((result.status, result.reason), ("waiting", "not_sent"))
-        self.assertRegex(result.text, f"wasn't stopped.*pawl resolve {result.operation_id} failed")
+        self.assertRegex(result.text, f"wasn't stopped.*pawl cancel {result.operation_id}")

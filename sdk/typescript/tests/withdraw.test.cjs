@@ -15,5 +15,5 @@ test("an unsent action isn't stopped", async (t) => {
   await server.approve("payout-17");
   const result = await payout.withdraw("payout-17", { user: "alice" });
   assert.deepEqual([result.status, result.reason], ["waiting", "not_sent"]);
-  assert.match(result.text, new RegExp(`wasn't stopped.*pawl resolve ${result.operationId} failed`));
+  assert.match(result.text, new RegExp(`wasn't stopped.*pawl cancel ${result.operationId}`));
 });
