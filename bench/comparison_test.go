@@ -60,8 +60,11 @@ func systems() []system {
 // transactions are the ways to commit an action together with its record.
 func transactions() []system {
 	return []system{
-		{"One transaction by hand", oneTransaction, false, "The action is a write to the same database. It and the record are one commit."},
-		{"Pawl, ExecuteTx", inTransaction, false, "The same, with the result, and even if the action changes settings or commits by itself."},
+		{
+			"One transaction by hand", oneTransaction, false,
+			"The action is a write to the same database. It, the record, and the result are one commit.",
+		},
+		{"Pawl, ExecuteTx", inTransaction, false, "The same, even if the action changes settings or commits by itself."},
 	}
 }
 
