@@ -1,5 +1,5 @@
 # docker build --tag pawl .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /pawl ./cmd/pawl && mkdir /store

@@ -5,11 +5,9 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
-	"go/build"
 	"math"
 	"math/big"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -168,10 +166,6 @@ func TestFormatOfEmbeddedJSONNumber(t *testing.T) {
 	type named struct{ Number json.Number }
 	type embedded struct{ json.Number }
 	wantStored(t, named{Number: "250"}, `{"Number":"250"}`, `{"Number":250}`)
-	if !slices.Contains(build.Default.ReleaseTags, "go1.27") {
-		wantStored(t, embedded{Number: "250"}, `{"Number":"250"}`, `{"Number":250}`)
-		return
-	}
 	type Amount = json.Number
 	type aliased struct{ Amount }
 	for field, value := range map[string]any{"Number": embedded{Number: "250"}, "Amount": aliased{Amount: "250"}} {

@@ -1,12 +1,11 @@
 package console
 
 import (
+	"encoding/json/jsontext"
 	"html/template"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/text/readable"

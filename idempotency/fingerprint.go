@@ -3,6 +3,7 @@ package idempotency
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"hash"
 	"io"
 	"maps"
@@ -11,8 +12,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/canonical"
 )

@@ -3,13 +3,12 @@ package idempotency
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net/http"
 	"reflect"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/testkit/must"

@@ -2,10 +2,9 @@ package idempotency
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"slices"
 	"unicode/utf16"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // sortFields sorts the fields of each object as RFC 8785 specifies. text must be valid JSON without white space.

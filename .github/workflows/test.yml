@@ -13,10 +13,9 @@ jobs:
       matrix:
         # Delete "untried" from a row once it has passed. Until then, its failure blocks nothing.
         include:
-          - {os: ubuntu-latest, go: stable, command: make test}
-          - {os: ubuntu-latest, go: oldstable, command: make test}
-          - {os: macos-latest, go: stable, command: make test, untried: true}
-          - {os: windows-latest, go: stable, command: go test -short -timeout 25m ./..., untried: true}
+          - {os: ubuntu-latest, command: make test}
+          - {os: macos-latest, command: make test, untried: true}
+          - {os: windows-latest, command: go test -short -timeout 25m ./..., untried: true}
     runs-on: ${{ matrix.os }}
     continue-on-error: ${{ matrix.untried == true }}
     timeout-minutes: 40
@@ -25,7 +24,7 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@v6
         with:
-          go-version: ${{ matrix.go }}
+          go-version: stable
           cache-dependency-path: "**/go.sum"
       - run: ${{ matrix.command }}
       - name: The README's command deploys once

@@ -14,5 +14,5 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false}
       - uses: actions/setup-go@v6
-        with: {go-version: oldstable, check-latest: true}
+        with: {go-version: stable, check-latest: true}
       - run: make vulnerabilities

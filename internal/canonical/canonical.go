@@ -19,8 +19,7 @@ package canonical
 
 import (
 	"bytes"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 )
 
 // MaxDepth is the maximum nesting depth of objects and arrays. The top-level object has depth 1.

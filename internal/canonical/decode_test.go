@@ -2,11 +2,11 @@ package canonical_test
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"testing"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/uuid"
 

@@ -1,14 +1,13 @@
 package canonical
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"reflect"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Reason identifies why a document was rejected. The values must not change, because they appear in API responses and

@@ -2,8 +2,7 @@ package canonical
 
 import (
 	"bytes"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 )
 
 // validateDocument enforces all of the package's input rules except the size limit, in one pass over the tokens. The

@@ -4,13 +4,11 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"go/build"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -159,12 +157,9 @@ func TestNaiveTransportsResendRequest(t *testing.T) {
 	if n, _ := countArrivals(t, noGetBody, false, "Idempotency-Key", ""); n != 2 {
 		t.Errorf("without GetBody, the request arrived %d times over HTTP/1", n)
 	}
+	// Without GetBody, net/http doesn't retry after PROTOCOL_ERROR.
 	noKey := withRequestEdit(func(r *http.Request) { r.GetBody, r.Header = nil, http.Header{} })
-	want := int32(2)
-	if slices.Contains(build.Default.ReleaseTags, "go1.27") { // it doesn't retry after PROTOCOL_ERROR
-		want = 1
-	}
-	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != want {
+	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != 1 {
 		t.Errorf("without GetBody and the key, the request arrived %d times over HTTP/2", n)
 	}
 }

@@ -3,18 +3,16 @@ package intentjson
 import (
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
-// This file keeps the stored form of a Go intent independent of the compiler. From Go 1.27 on, the JSON module is an
-// alias of the standard library, which encodes some values differently. Two builds would then reject each other's
-// approved actions. A hook that returns errors.ErrUnsupported leaves its value to the default encoding.
+// This file keeps the stored form of a Go intent independent of the compiler. The standard library encodes some values
+// differently from the form that stores already hold, so Pawl would reject their approved actions. A hook that returns
+// errors.ErrUnsupported leaves its value to the default encoding.
 
 // IntentOptions returns the options for encoding and decoding a Go intent. They follow the rules of encoding/json,
 // except that a json.Number is a JSON string.
@@ -22,7 +20,7 @@ func IntentOptions() jsonv2.Options { return intentOptions }
 
 //nolint:gochecknoglobals // immutable, and shared because it caches the hooks that apply to each type
 var intentOptions = jsonv2.JoinOptions(
-	jsonv1.DefaultOptionsV1(),
+	json.DefaultOptionsV1(),
 	jsonv2.WithMarshalers(jsonv2.JoinMarshalers(
 		jsonv2.MarshalToFunc(encodeNumber),
 		jsonv2.MarshalToFunc(rejectEmbeddedNumber),
@@ -40,11 +38,11 @@ func decodeNumber(d *jsontext.Decoder, n *json.Number) error {
 	return jsonv2.UnmarshalDecode(d, (*string)(n))
 }
 
-// rejectEmbeddedNumber rejects a struct that inherits the JSON methods that json.Number has from Go 1.27 on. No option
-// bypasses those methods, so the struct can't get its stored form.
+// rejectEmbeddedNumber rejects a struct that inherits the JSON methods of json.Number. No option bypasses those
+// methods, so the struct can't get its stored form.
 func rejectEmbeddedNumber(_ *jsontext.Encoder, pointer jsonv2.MarshalerTo) error {
 	t, number := reflect.TypeOf(pointer).Elem(), reflect.TypeFor[json.Number]()
-	if t.Kind() != reflect.Struct || !number.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) {
+	if t.Kind() != reflect.Struct {
 		return errors.ErrUnsupported
 	}
 	for _, f := range reflect.VisibleFields(t) {

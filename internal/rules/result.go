@@ -17,7 +17,7 @@ import (
 // sameResult reports whether two results are equal, one identifies the other, or one has the other's id and they
 // differ in no identifier.
 func sameResult(a, b []byte) bool {
-	// encoding/json replaces invalid UTF-8 with U+FFFD, which only Go 1.26 escapes.
+	// encoding/json replaces invalid UTF-8 with U+FFFD. A build with Go 1.26 stored that character as an escape.
 	a = bytes.ReplaceAll(a, []byte(`\ufffd`), []byte("\ufffd"))
 	b = bytes.ReplaceAll(b, []byte(`\ufffd`), []byte("\ufffd"))
 	if identifies(string(a), b) || identifies(string(b), a) {

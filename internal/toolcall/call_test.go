@@ -2,14 +2,13 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"

@@ -2,10 +2,9 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 func (w *fixture) respondWhenCanceled(result jsontext.Value, err error) {

@@ -1,10 +1,9 @@
 package toolcall
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/wait"
 )

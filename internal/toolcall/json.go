@@ -2,10 +2,9 @@ package toolcall
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"slices"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Object is a JSON object with raw field values, so that fields from later versions of MCP pass through unchanged.

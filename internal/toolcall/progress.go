@@ -1,11 +1,10 @@
 package toolcall
 
 import (
+	"encoding/json/jsontext"
 	"maps"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // progressInterval is how often a held call sends a progress notification. Some clients time out without them.

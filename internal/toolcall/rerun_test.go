@@ -2,13 +2,12 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/access"

@@ -2,9 +2,8 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // A Server sends one request to an MCP server and returns its result. If ctx ends first, it sends the server a

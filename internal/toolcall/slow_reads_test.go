@@ -2,13 +2,12 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/internal/api"

@@ -2,10 +2,9 @@ package toolcall
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/wait"

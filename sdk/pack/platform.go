@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"go/build"
 	"os"
 	"slices"
 )
@@ -21,10 +20,7 @@ func platforms() []platform {
 	linux := func(arch string) []string {
 		return []string{"manylinux2014_" + arch, "manylinux_2_17_" + arch, "musllinux_1_1_" + arch}
 	}
-	macOS := "macosx_12_0_" // the oldest version that Go supports
-	if slices.Contains(build.Default.ReleaseTags, "go1.27") {
-		macOS = "macosx_13_0_"
-	}
+	const macOS = "macosx_13_0_" // the oldest version that Go supports
 	return []platform{
 		{os: "linux", arch: "amd64", npmOS: "linux", npmArch: "x64", wheelTags: linux("x86_64")},
 		{os: "linux", arch: "arm64", npmOS: "linux", npmArch: "arm64", wheelTags: linux("aarch64")},

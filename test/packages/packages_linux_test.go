@@ -45,7 +45,7 @@ func newMachine(t *testing.T) machine {
 	m.sdk = filepath.Join(cmp.Or(needtest.Getenv("PAWL_CACHE"), filepath.Join(m.root, ".cache")), "sdk")
 	for _, part := range []string{"python", "node", "npm"} {
 		if _, err := os.Stat(filepath.Join(m.sdk, part, "installed")); err != nil {
-			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
+			needtest.Missing(t, "Python 3.10 and Node.js 26 aren't installed; run sdk/setup")
 		}
 	}
 	// Go can be in /usr/bin, so the PATH has only links to the programs that the pages need.
@@ -67,8 +67,8 @@ func newMachine(t *testing.T) machine {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	versions := m.newTerminal(t, "none").run("python3 --version && node --version && ! command -v go")
-	if !strings.Contains(versions, "Python 3.10.") || !strings.Contains(versions, "v20.") {
-		t.Fatalf("the versions are\n%swant Python 3.10 and Node.js 20", versions)
+	if !strings.Contains(versions, "Python 3.10.") || !strings.Contains(versions, "v26.") {
+		t.Fatalf("the versions are\n%swant Python 3.10 and Node.js 26", versions)
 	}
 	return m
 }

@@ -2,7 +2,7 @@
 //
 // Each scenario runs against a real "pawl serve" process, through a proxy that drops and delays messages, with a fake
 // provider that counts its calls. Run make setup first, and then go test ./test/sdk. The table runs for the Go client,
-// for Python 3.10 with synchronous and async functions, and for TypeScript on Node.js 20. The same command lints the
+// for Python 3.10 with synchronous and async functions, and for TypeScript on Node.js 26. The same command lints the
 // packages in sdk, and runs their own tests.
 //
 // To test the newest Python, Node.js, and TypeScript, also run "sdk/setup newest", and set PAWL_NEWEST=1.

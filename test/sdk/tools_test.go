@@ -27,7 +27,7 @@ func requireTools(t *testing.T) tools {
 	cache := absolute(t, cmp.Or(needtest.Getenv("PAWL_CACHE"), "../../.cache"), "sdk")
 	for _, name := range []string{"python", "node", "npm"} {
 		if _, err := os.Stat(filepath.Join(cache, name, "installed")); err != nil {
-			needtest.Missing(t, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
+			needtest.Missing(t, "Python 3.10 and Node.js 26 aren't installed; run sdk/setup")
 		}
 	}
 	runtimes := cache

@@ -12,8 +12,8 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// PinnedToolchain builds the releases, which don't compile with Go 1.27, and the simulation's seeded runtime. The go
-// command downloads it if necessary. test/pinned-go reads this line.
+// PinnedToolchain builds the releases. The older ones don't compile with Go 1.27, and a release's stores must have the
+// bytes that its own compiler wrote. The go command downloads it if necessary.
 const PinnedToolchain = "go1.26.8"
 
 // NewestToolchain returns the newest release of Go that the module proxy has, such as "go1.27.0".

@@ -2,11 +2,10 @@ package readable
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // A List is a JSON array of strings, each quoted as for a POSIX shell.

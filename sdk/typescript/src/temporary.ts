@@ -4,9 +4,8 @@ import { events, fs, os, paths } from "./builtins.js";
 import { Misconfigured } from "./errors.js";
 
 // These aren't in builtins.ts, so that applications don't load them.
-const processes: typeof import("node:child_process") =
-  process.getBuiltinModule?.("node:child_process") ?? require("node:child_process");
-const modules: typeof import("node:module") = process.getBuiltinModule?.("node:module") ?? require("node:module");
+const processes = process.getBuiltinModule("node:child_process");
+const modules = process.getBuiltinModule("node:module");
 
 /** What pawl serve --temporary prints, and the function that stops it. */
 export type ServerProcess = {

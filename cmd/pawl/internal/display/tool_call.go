@@ -2,13 +2,12 @@ package display
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/cmd/pawl/internal/terminal"

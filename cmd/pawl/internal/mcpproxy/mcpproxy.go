@@ -16,13 +16,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"io"
 	"log/slog"
 	"net/http"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/toolcall"

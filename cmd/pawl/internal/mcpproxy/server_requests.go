@@ -3,12 +3,11 @@ package mcpproxy
 import (
 	"bytes"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/internal/wait"

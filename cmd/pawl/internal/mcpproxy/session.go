@@ -2,12 +2,11 @@ package mcpproxy
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"maps"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/pawl-go/pawl/internal/toolcall"
 	"github.com/pawl-go/pawl/internal/wait"

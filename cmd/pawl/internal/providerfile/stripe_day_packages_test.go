@@ -77,7 +77,7 @@ func (c *packageClient) command(language, exampleModule string) *exec.Cmd {
 	root := must.Value(filepath.Abs("../../../.."))
 	tools := cmp.Or(needtest.Getenv("PAWL_CACHE"), root+"/.cache") + "/sdk"
 	if _, err := os.Stat(tools + "/npm/installed"); err != nil {
-		needtest.Missing(c.T, "Python 3.10 and Node.js 20 aren't installed; run sdk/setup")
+		needtest.Missing(c.T, "Python 3.10 and Node.js 26 aren't installed; run sdk/setup")
 	}
 	if language == "Python" {
 		program := exec.CommandContext(c.Context(),
