@@ -172,7 +172,8 @@ func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 func (w *simulation) newErrorPage(status int) *http.Response {
 	contentType, body := "text/html", "<h1>Try again later</h1>"
 	if w.rng.chance(50) {
-		contentType, body = "application/json", `{"type":"about:blank","id":"7","status":"succeeded","next_step":"done"}`
+		contentType = "application/json"
+		body = `{"type":"about:blank","id":"7","status":"succeeded","next_step":"done"}`
 	}
 	return &http.Response{
 		StatusCode: status,
