@@ -17,7 +17,7 @@ func RuntimePatches() []Patch {
 		{File: "math/rand/v2/rand.go", Old: "runtime_rand runtime.rand", New: "runtime_rand runtime.bubbleRand"},
 		{File: "runtime/select.go", Old: "cheaprandn(uint32(norder + 1))", New: "bubbleRand() % uint64(norder+1)"},
 		{File: "runtime/time.go", Old: "t.rand = cheaprand()", New: "t.rand = uint32(bubbleRand())"},
-		{File: "runtime/alg.go", Old: "bootstrapRand()", New: "mixBits(uint64(i + 1))"},
+		{File: "internal/runtime/maps/runtime_alg.go", Old: "bootstrapRand()", New: "uint64(i+1) * 0x9e3779b97f4a7c15"},
 		{
 			// Maps use only the time, and don't advance the bubble's sequence. Otherwise, a cache that is filled once
 			// per process would make a history depend on whether it is the first.
