@@ -48,14 +48,18 @@ func measureStoreSizes(b *testing.B, server *pgtest.Server) []string {
 	return compare(b, 20, subjects...)
 }
 
-// fill adds copies of a store's one operation, with other IDs, and each a millisecond older than the previous one.
+// fill adds copies of a store's one operation, with other IDs and names, and each a millisecond older than the previous
+// one.
 func fill(b *testing.B, dsn string, n int) {
 	progress("filling a store with %d operations", n)
+	const otherColumns = `SELECT string_agg(column_name, ', ') FROM information_schema.columns
+		WHERE table_schema = 'pawl' AND table_name = 'operations' AND column_name NOT IN ('id', 'created_at', 'name')`
 	var others string
-	must.Succeed(b, connect(b, dsn).QueryRow(b.Context(), `SELECT string_agg(column_name, ', ') FROM information_schema.columns
-		WHERE table_schema = 'pawl' AND table_name = 'operations' AND column_name NOT IN ('id', 'created_at')`).Scan(&others))
-	connect(b, dsn, fmt.Sprintf(`INSERT INTO pawl.operations (id, created_at, %s) SELECT gen_random_uuid(), created_at - n * interval '1 ms', %s
-		FROM (SELECT * FROM pawl.operations), generate_series(1, %d) AS n`, others, others, n), "VACUUM ANALYZE pawl.operations", "CHECKPOINT")
+	must.Succeed(b, connect(b, dsn).QueryRow(b.Context(), otherColumns).Scan(&others))
+	insert := fmt.Sprintf(`INSERT INTO pawl.operations (id, created_at, name, %[1]s)
+		SELECT gen_random_uuid(), created_at - n * interval '1 ms', 'old-order-' || n, %[1]s
+		FROM (SELECT * FROM pawl.operations), generate_series(1, %[2]d) AS n`, others, n)
+	connect(b, dsn, insert, "VACUUM ANALYZE pawl.operations", "CHECKPOINT")
 }
 
 // oneGrant makes all callers execute the same operation. The baseline retries many different operations.

@@ -30,20 +30,22 @@ func replicaSet(b *testing.B, members, passes int, slice time.Duration) {
 	db := launcher.Connect(uri + "?w=majority&journal=true&retryWrites=false").Database("bench")
 	store, err := opentest.OpenOrCreate(b.Context(), mongostore.Open, mongostore.Create, uri,
 		&mongostore.Options{Logger: bench.WarningLogger()})
+	gate := newGate(b, store, err)
 	g := &group{
 		title:    fmt.Sprint("mongodb ", members),
-		subjects: []*bench.Workload{insertAndUpdate(db.Collection("byhand")), newGate(b, store, err).KeyWorkload()},
+		subjects: []*bench.Workload{insertAndUpdate(db.Collection("byhand")), gate.KeyWorkload()},
 	}
 	g.measure(b, passes, slice)
 	if writeSection(b, g.title, g.table()...); members > 1 {
 		return
 	}
 	set.AwaitHealthy().RetryCommand(`{"fsync": 1}`)
-	var size struct{ Count, Size, StorageSize, TotalIndexSize int }
+	var size struct{ Size, StorageSize, TotalIndexSize int }
 	must.Succeed(b, db.RunCommand(b.Context(), bson.M{"collStats": "pawl"}).Decode(&size))
+	operations := gate.Calls() // the collection also has a document for each key's claim
 	writeSection(b, "mongodb size", fmt.Sprintf(
-		"Each of %d operations takes %d bytes as a document. On disk, it takes %d, and %d in indexes.",
-		size.Count, size.Size/size.Count, size.StorageSize/size.Count, size.TotalIndexSize/size.Count))
+		"Each of %d operations takes %d bytes as documents, with its claim. On disk, it takes %d, and %d in indexes.",
+		operations, size.Size/operations, size.StorageSize/operations, size.TotalIndexSize/operations))
 }
 
 func insertAndUpdate(c *mongo.Collection) *bench.Workload {
