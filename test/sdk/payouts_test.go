@@ -51,27 +51,25 @@ func (r *harness) testPayoutRun(t *testing.T, e example) {
 		s.want(response, "200  300 approved, 0 not approved$")
 	}
 
-	// The kill can catch payouts between their call permit and their call. Those need an operator, because the provider
-	// doesn't deduplicate. The worker first gives their calls another lease to arrive, so there are two waits.
+	// The kill can catch payouts between their call permit and their call. The provider doesn't deduplicate, so those
+	// stay unknown for ten minutes, in case their calls still arrive. Every payout that it has must succeed.
 	s.await(`^0$`, func() string { return fmt.Sprint(s.countStatuses()["admitted"]) })
-	var statuses map[string]int
-	s.await(`^300 ended`, func() string {
-		statuses = s.countStatuses()
-		ended := statuses["succeeded"]
+	var amounts []string
+	s.await(`^300 accounted for, 0 unrecorded`, func() string {
+		statuses := s.countStatuses()
+		amounts = strings.Fields(s.billing.amounts())
+		accounted := statuses["succeeded"]
 		if needtest.Long() {
-			ended += statuses["needs_reconciliation"]
+			accounted += statuses["unknown"]
 		}
-		return fmt.Sprint(ended, " ended of ", statuses)
+		return fmt.Sprintf("%d accounted for, %d unrecorded: %v", accounted, len(amounts)-statuses["succeeded"], statuses)
 	})
 	paid := map[string]bool{}
-	for _, amount := range strings.Fields(s.billing.amounts()) {
+	for _, amount := range amounts {
 		if paid[amount] {
 			t.Errorf("%s was paid twice", amount)
 		}
 		paid[amount] = true
-	}
-	if len(paid) != statuses["succeeded"] {
-		t.Errorf("%d payouts were made, and their statuses are %v", len(paid), statuses)
 	}
 }
 
