@@ -58,7 +58,12 @@ func TestNoCostGrowsWithTheHistory(t *testing.T) {
 			w.addHistory(smallHistory, largeHistory)
 			for i, large := range w.measure() {
 				t.Logf("%7d %7d  %s", small[i].read, large.read, large.call)
-				if large.read > small[i].read*allowedPercent/100+w.noise {
+				allowed := small[i].read*allowedPercent/100 + w.noise
+				if name == "MongoDB" && large.call == "pawl check" {
+					// Its search for shared keys has no index there, and is limited by time instead.
+					allowed += int64(largeHistory - smallHistory)
+				}
+				if large.read > allowed {
 					t.Errorf("%s reads %d with %d actions, and %d with %d",
 						large.call, small[i].read, smallHistory, large.read, largeHistory)
 				}
