@@ -62,7 +62,8 @@ func (r *harness) testPayoutRun(t *testing.T, e example) {
 		if needtest.Long() {
 			accounted += statuses["unknown"]
 		}
-		return fmt.Sprintf("%d accounted for, %d unrecorded: %v", accounted, len(amounts)-statuses["succeeded"], statuses)
+		unrecorded := len(amounts) - statuses["succeeded"]
+		return fmt.Sprintf("%d accounted for, %d unrecorded: %v", accounted, unrecorded, statuses)
 	})
 	paid := map[string]bool{}
 	for _, amount := range amounts {
