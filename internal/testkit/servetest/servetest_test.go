@@ -6,7 +6,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+
+	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
+
+func TestMain(m *testing.M) {
+	needtest.IsolateEnvironment()
+	os.Exit(m.Run())
+}
 
 func TestLaunchRetriesOnlyATemporaryFailure(t *testing.T) {
 	if runtime.GOOS == "windows" {
