@@ -307,6 +307,22 @@ func TestBatchWithLockedRow(t *testing.T) { // [G1]
 	}
 }
 
+// TestRequestBehindStalledBatchIsSent: a request that arrives right after a batch that stalls gets another connection
+// before its own deadline, even if no later request arrives.
+func TestRequestBehindStalledBatchIsSent(t *testing.T) {
+	t.Parallel()
+	g := &batchFixture{fixture: newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))}
+	// A quarter of this timeout remains for the new connection, which is enough on a busy machine.
+	tm := timings.Timings{AdmissionBound: time.Hour, StoreCallTimeout: 12 * time.Second}
+	g.s = g.open(t, Options{Timings: tm, dial: g.network.Dial})
+	mustAdmit(t, g.s, keyedOp(g.s)) // opens the connection on which the batch stalls
+	admit, returned := g.admitCall(t, keyedOp(g.s), true, ""), make(chan struct{})
+	g.runBatch(t, func() { <-returned }, func() {
+		defer close(returned)
+		admit()
+	})
+}
+
 // TestCanceledRequestsDoNotRunAfterOutage: requests whose callers left during an outage don't run after it.
 func TestCanceledRequestsDoNotRunAfterOutage(t *testing.T) {
 	g := newBatchFixture(t)
