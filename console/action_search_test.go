@@ -116,6 +116,7 @@ func TestCopiedTextFindsOnlyItsAction(t *testing.T) {
 		"???":                             nil,
 		"#":                               nil,
 		"…":                               nil,
+		"…ed":                             nil,
 	} {
 		s.wantRows(s.signIn("bob").search("operations", words), want...)
 		got := s.signIn("bob").search(cancelForm, words).findAll(`name="id" value="([^"]*)"`)

@@ -98,3 +98,16 @@ func TestDirectlyIssuedGrantBlocksOtherRevisions(t *testing.T) { // [A21]
 		t.Errorf("its state is %v", state)
 	}
 }
+
+func TestRequestOfAnotherKindIsNoRevisionOfAKey(t *testing.T) { // [A21]
+	key := Target{Use: driver.Use{Name: "order-17/2"}, Intent: driver.Intent{Kind: "refund.create"}}
+	for kind, want := range map[string]RevisionState{"refund.create": RevisionOpen, "receipt.send": RevisionUnused} {
+		first := RevisionRecord{
+			Known: driver.Known{Request: &driver.Request{Intent: driver.Intent{Kind: kind}}},
+			Use:   driver.Use{Issuer: "pawl", Name: "order-17"},
+		}
+		if state := (View{}).RevisionState(key, first); state != want {
+			t.Errorf("a request for %s has the state %v, want %v", kind, state, want)
+		}
+	}
+}

@@ -148,6 +148,7 @@ func TestInvalidFilters(t *testing.T) {
 		{Cursor: urgent},
 		{Cursor: newest, Order: approvals.ByExpiry},
 		{Cursor: "expiry..", Order: approvals.ByExpiry},
+		{Cursor: urgent[:strings.LastIndex(urgent, ".")], Order: approvals.ByExpiry},
 	} {
 		_, _, err := w.desk.List(w.Context(), bob, f)
 		w.wantErr(fmt.Sprintf("%.100v", f), err, pawl.ErrInvalid)

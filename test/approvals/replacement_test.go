@@ -42,3 +42,33 @@ func TestFailedReplacementOfARevisionCanBeRetried(t *testing.T) { // [A21]
 	store.isDown.Store(false)
 	ask(2, pawl.ErrPending)
 }
+
+// An interruptedStore calls a function before the next change of a request.
+type interruptedStore struct {
+	*memstore.Store
+	interruption atomic.Pointer[func()]
+}
+
+func (s *interruptedStore) Consider(
+	ctx context.Context, id driver.OperationID, decide func(driver.Known) (driver.Step, error),
+) (driver.Known, error) {
+	if interrupt := s.interruption.Swap(nil); interrupt != nil {
+		(*interrupt)()
+	}
+	return s.Store.Consider(ctx, id, decide)
+}
+
+func TestRevisionThatStartsBeforeItsReplacementIsInTheWay(t *testing.T) { // [A21]
+	store := &interruptedStore{Store: must.Value(memstore.New(nil))}
+	w := newFixture(t, store)
+	w.createPending("refund-17")
+	store.interruption.Store(new(func() { w.approveAndRun("refund-17") }))
+
+	correction := approvals.Request{ID: "refund-17", Revision: 2, For: alice, Intent: usd("260.00")}
+	_, err := w.desk.Ask(t.Context(), correction)
+	w.wantErr("Ask", err, pawl.ErrKeyReused)
+	if n := pawl.RevisionInTheWay(err); n != 1 {
+		t.Errorf("revision %d is in the way, want 1", n)
+	}
+	w.wantCalls(1)
+}
