@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/client"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/service"
 )
 
@@ -326,6 +327,37 @@ func TestCloseReportsOnceMore(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The server has already given the task to this client, so nobody else could run it until its lease has expired [E7].
+func TestCloseRunsATaskThatIsStillArriving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		server := w.api(t, service.Credential{Rights: service.AllRights()})
+		taken := make(chan struct{})
+		network := &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+			response := httptest.NewRecorder()
+			server.ServeHTTP(response, r)
+			if path.Base(r.URL.Path) == "recover" && strings.Contains(response.Body.String(), `"token"`) {
+				close(taken)
+				time.Sleep(time.Second)
+			}
+			if err := r.Context().Err(); err != nil {
+				return nil, err
+			}
+			return response.Result(), nil
+		})}
+		crashed := open(t, "http://pawl.example.com", token, &client.Options{HTTP: network})
+		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
+		must.Value(crashed.AdmitTask(t.Context(), r, false))
+
+		worker := open(t, "http://pawl.example.com", token, &client.Options{HTTP: network}, pawl.Handle(w))
+		<-taken
+		must.Succeed(t, worker.Close())
+		if op, err := crashed.Status(t.Context(), r); err != nil {
+			t.Errorf("after Close, the operation is %s: %v", op.Status, err)
+		}
+	})
 }
 
 // api returns a server without a network, for tests with a simulated clock.
