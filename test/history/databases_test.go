@@ -45,7 +45,12 @@ func discardLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // shortRetention makes the whole history overdue, as after an operator has shortened the retention.
 func shortRetention() timings.Timings {
-	return timingstest.Generous(timings.Timings{MaxGrantLifetime: 2 * time.Hour, RetainOperations: 36 * time.Hour})
+	return timingstest.Generous(timings.Timings{
+		MaxGrantLifetime: 2 * time.Hour,
+		RetainOperations: 36 * time.Hour,
+		// An operation stalls after ten intervals. If that happened between two measurements, they would differ.
+		RecoveryInterval: 10 * time.Minute,
+	})
 }
 
 // rowCopier turns the values of an action's rows into those of another, older action.
