@@ -329,13 +329,22 @@ func TestCloseReportsOnceMore(t *testing.T) {
 	}
 }
 
-// The server has already given the task to this client, so nobody else could run it until its lease has expired [E7].
-func TestCloseRunsATaskThatIsStillArriving(t *testing.T) {
+// A fiveSecondProvider takes five seconds for each call.
+type fiveSecondProvider struct{ *fixture }
+
+func (p fiveSecondProvider) Perform(ctx context.Context, c pawl.Call[credit]) (pawl.Outcome, error) {
+	time.Sleep(5 * time.Second)
+	return p.fixture.Perform(ctx, c)
+}
+
+// The server has already given the tasks to this client, so nobody else could run them until their leases have expired.
+// One after the other, they would outlast those leases [E7].
+func TestCloseRunsTasksThatAreStillArriving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
 		server := w.api(t, service.Credential{Rights: service.AllRights()})
 		taken := make(chan struct{})
-		network := &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+		network := transport(func(r *http.Request) (*http.Response, error) {
 			response := httptest.NewRecorder()
 			server.ServeHTTP(response, r)
 			if path.Base(r.URL.Path) == "recover" && strings.Contains(response.Body.String(), `"token"`) {
@@ -346,16 +355,43 @@ func TestCloseRunsATaskThatIsStillArriving(t *testing.T) {
 				return nil, err
 			}
 			return response.Result(), nil
-		})}
-		crashed := open(t, "http://pawl.example.com", token, &client.Options{HTTP: network})
-		r := pawl.Request{Under: pawl.Key("k"), Caller: alice, Intent: credit{"A", "1.00"}}
-		must.Value(crashed.AdmitTask(t.Context(), r, false))
+		})
+		options := &client.Options{HTTP: &http.Client{Transport: network}}
+		crashed := open(t, "http://pawl.example.com", token, options)
+		var backlog []pawl.Request
+		for i := range 16 {
+			r := pawl.Request{Under: pawl.Key(fmt.Sprint("k", i)), Caller: alice, Intent: credit{"A", "1.00"}}
+			must.Value(crashed.AdmitTask(t.Context(), r, false))
+			backlog = append(backlog, r)
+		}
 
-		worker := open(t, "http://pawl.example.com", token, &client.Options{HTTP: network}, pawl.Handle(w))
+		worker := open(t, "http://pawl.example.com", token, options, pawl.Handle(fiveSecondProvider{w}))
 		<-taken
 		must.Succeed(t, worker.Close())
-		if op, err := crashed.Status(t.Context(), r); err != nil {
-			t.Errorf("after Close, the operation is %s: %v", op.Status, err)
+		for _, r := range backlog {
+			if op, err := crashed.Status(t.Context(), r); err != nil {
+				t.Errorf("after Close, an operation is %s: %v", op.Status, err)
+			}
+		}
+	})
+}
+
+func TestCloseCancelsAPollThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		polling := make(chan struct{})
+		var cause error
+		network := transport(func(r *http.Request) (*http.Response, error) {
+			close(polling)
+			<-r.Context().Done()
+			cause = r.Context().Err()
+			return nil, cause
+		})
+		options := &client.Options{HTTP: &http.Client{Transport: network}}
+		worker := open(t, "http://pawl.example.com", token, options, pawl.Handle(newFixture(t)))
+		<-polling
+		must.Succeed(t, worker.Close())
+		if !errors.Is(cause, context.Canceled) {
+			t.Errorf("the poll has ended with %v, so Close has waited for its timeout", cause)
 		}
 	})
 }
