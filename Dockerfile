@@ -7,7 +7,7 @@ RUN go run ./sdk/pack -only-notices -out /licenses && cp LICENSE /licenses && \
     cp /usr/share/doc/ca-certificates/copyright /licenses/ca-certificates.txt
 
 FROM scratch
-LABEL org.opencontainers.image.version="1.13.0"
+LABEL org.opencontainers.image.version="1.14.0"
 COPY --from=build /licenses /usr/share/doc/pawl
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /pawl /usr/local/bin/

@@ -9,7 +9,7 @@ import (
 
 // Number is the version of the library, the command, and all packages. Files that other tools read, such as
 // pyproject.toml, have to repeat it. This package's test names each one that disagrees.
-const Number = "1.13.0"
+const Number = "1.14.0"
 
 const (
 	modulePath   = "github.com/pawl-go/pawl"

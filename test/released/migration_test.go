@@ -51,7 +51,7 @@ func statesOf(release releasedtest.Release) []storeState {
 		return []storeState{withoutRules}
 	case releasedtest.V02:
 		return []storeState{withRules}
-	case releasedtest.V111, releasedtest.Previous:
+	case releasedtest.V111, releasedtest.V112, releasedtest.Previous:
 		return []storeState{withoutRules, withQuotas, withPause}
 	}
 	return []storeState{withQuotas}
@@ -113,13 +113,8 @@ func (v versions) testMigration(t *testing.T, state storeState, ownerURL, appURL
 	must.Succeed(t, older.stop())
 	before := dumpStore(t, ownerURL)
 
-	for _, line := range []string{"check", "operations", "serve", "run --kind k --key 1 --details {} --for a -- true"} {
-		args := strings.Fields(line)
-		c := command(t, dir, v.current, slices.Insert(args, 1, "--config", "pawl.yaml")...)
-		out, err := c.Output()
-		if err == nil || !strings.Contains(fmt.Sprint(string(out), c.Stderr), "pawl migrate") {
-			t.Fatalf("before the migration, pawl %s ended with %v: %s%s", line, err, out, c.Stderr)
-		}
+	if v.needsMigration() {
+		v.checkCommandsAskForMigration(t, dir)
 	}
 	if diff := cmp.Diff(before, dumpStore(t, ownerURL)); diff != "" {
 		t.Fatalf("a command has changed the store (-before +after):\n%s", diff)
@@ -151,6 +146,20 @@ func (v versions) testMigration(t *testing.T, state storeState, ownerURL, appURL
 	}
 }
 
+// needsMigration reports whether the release's stores have another layout than the working tree's.
+func (v versions) needsMigration() bool { return v.release != releasedtest.Previous }
+
+func (v versions) checkCommandsAskForMigration(t *testing.T, dir string) {
+	for _, line := range []string{"check", "operations", "serve", "run --kind k --key 1 --details {} --for a -- true"} {
+		args := strings.Fields(line)
+		c := command(t, dir, v.current, slices.Insert(args, 1, "--config", "pawl.yaml")...)
+		out, err := c.Output()
+		if err == nil || !strings.Contains(fmt.Sprint(string(out), c.Stderr), "pawl migrate") {
+			t.Fatalf("before the migration, pawl %s ended with %v: %s%s", line, err, out, c.Stderr)
+		}
+	}
+}
+
 // migrateAs migrates a store as the owner, after checking that the application's role is told to.
 func (v versions) migrateAs(t *testing.T, dir, ownerURL, appURL string) {
 	migrate := func(store string) []string { return []string{"migrate", "--store", store} }
@@ -166,6 +175,9 @@ func (v versions) migrateAs(t *testing.T, dir, ownerURL, appURL string) {
 			"GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA pawl TO "+role))
 	}
 	grantPrivileges()
+	if !v.needsMigration() {
+		return
+	}
 	c := command(t, dir, v.current, migrate(appURL)...)
 	if err := c.Run(); err == nil || !strings.Contains(fmt.Sprint(c.Stderr), "as the owner") {
 		t.Fatalf("as the application's role, the migration ended with %v: %s", err, c.Stderr)

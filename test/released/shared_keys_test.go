@@ -15,7 +15,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// A keyHistory is a store in which the previous release has run keys of several callers: consumer groups for notify,
+// A keyHistory is a store in which version 1.12 has run keys of several callers: consumer groups for notify,
 // two users for refund, and two services whose numbers haven't collided yet for mail.
 type keyHistory struct {
 	*testing.T
@@ -25,7 +25,7 @@ type keyHistory struct {
 
 func newKeyHistory(t *testing.T, store string) keyHistory {
 	h := keyHistory{T: t, dir: t.TempDir(), store: store, current: releasedtest.BuildCurrent(t)}
-	h.released = releasedtest.Build(t, releasedtest.Source(t, releasedtest.Previous))
+	h.released = releasedtest.Build(t, releasedtest.Source(t, releasedtest.V112))
 	h.want(0, h.released, "migrate --create")
 	for _, key := range []string{
 		"notify ev-1 email", "notify ev-1 sms", "refund r-1 alice", "refund r-1 bob", "mail 17 shop", "mail 1001 billing",

@@ -20,7 +20,6 @@ func (v versions) testStoppedStore(t *testing.T) { // [A23]
 	standby := primary.Standby(t)
 	link := pgtest.NewLink(t, primary)
 	f := v.newPauseFixture(t, link.DSN())
-	f.pawl(v.current, "migrate")
 	newer := serve(t, v.current, f.dir)
 	primary.Reload(t, "synchronous_standby_names", "")
 	standby.Stop(t)
@@ -35,11 +34,11 @@ func (v versions) testStoppedStore(t *testing.T) { // [A23]
 	if r := f.older.sendOnce("", "alice", "/v1/operations", lost); r.code < http.StatusInternalServerError {
 		t.Errorf("the running server of the previous release answered %v", r)
 	}
-	for _, args := range [][]string{{"serve"}, {"migrate"}, {"check"}} {
-		restart := command(t, f.dir, v.released, append(args, "--config", "pawl.yaml")...)
+	for _, name := range []string{"serve", "migrate", "check"} {
+		restart := command(t, f.dir, v.released, name, "--config", "pawl.yaml")
 		out, err := restart.Output()
-		if text := fmt.Sprint(string(out), restart.Stderr); err == nil || !strings.Contains(text, "upgrade Pawl") {
-			t.Errorf("pawl %s of the previous release returned %v: %s", args[0], err, text)
+		if text := fmt.Sprint(string(out), restart.Stderr); err == nil || !strings.Contains(text, "stopped") {
+			t.Errorf("pawl %s of the previous release returned %v: %s", name, err, text)
 		}
 	}
 

@@ -12,9 +12,19 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 )
 
-// PinnedToolchain builds the releases. The older ones don't compile with Go 1.27, and a release's stores must have the
-// bytes that its own compiler wrote. The go command downloads it if necessary.
+// PinnedToolchain builds the releases before the previous one. The oldest don't compile with Go 1.27, and a release's
+// stores must have the bytes that its own compiler wrote. The go command downloads it if necessary.
 const PinnedToolchain = "go1.26.8"
+
+// ToolchainOf returns the value of GOTOOLCHAIN that compiles the version of Pawl in source. The working tree and the
+// previous release need the same Go, so they use the test's own toolchain.
+func ToolchainOf(tb testing.TB, source string) string {
+	tb.Helper()
+	if source == Root(tb) || source == Source(tb, Previous) {
+		return "local" // go test puts its own go command first in PATH
+	}
+	return PinnedToolchain
+}
 
 // NewestToolchain returns the newest release of Go that the module proxy has, such as "go1.27.0".
 func NewestToolchain(tb testing.TB) string {
@@ -39,14 +49,9 @@ func BuildCurrent(tb testing.TB) string {
 }
 
 // BuildProgram builds a main package or a Go file with the version of Pawl in source, and returns the program's path.
-// It compiles the working tree with the test's own toolchain, and any other source with [PinnedToolchain].
 func BuildProgram(tb testing.TB, source, program, name string) string {
 	tb.Helper()
-	toolchain := PinnedToolchain
-	if source == Root(tb) {
-		toolchain = "local" // go test puts its own go command first in PATH
-	}
-	return BuildWith(tb, toolchain, source, program, name)
+	return BuildWith(tb, ToolchainOf(tb, source), source, program, name)
 }
 
 // BuildWith is like [BuildProgram] with the given value of GOTOOLCHAIN.

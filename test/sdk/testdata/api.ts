@@ -7,9 +7,7 @@ type Assignable<From extends To, To> = [From, To];
 
 type Details = { order: string };
 type Handlers = [released.Handler<Details, string, number>, current.Handler<Details, string, number>];
-// 1.13 requires the option check in these methods, as its changelog says.
-type Changed = "once" | "execute";
-type Actions = [Omit<released.Action<Details, number>, Changed>, Omit<current.Action<Details, number>, Changed>];
+type Actions = [released.Action<Details, number>, current.Action<Details, number>];
 type FoundOptions = [
   NonNullable<ConstructorParameters<typeof released.Found>[2]>,
   NonNullable<ConstructorParameters<typeof current.Found>[2]>,
