@@ -125,7 +125,8 @@ func TestProxyLeavesOtherRequestsAlone(t *testing.T) {
 		named := w.agent().call("waiting", createTool, creditArgs).id
 		w.options.Name = ""
 		w.env = append(w.env, "BILLING_KEY=test")
-		test := w.agent().call("waiting", createTool, creditArgs).id
+		testAgent := w.agent()
+		test := testAgent.call("waiting", createTool, creditArgs).id
 		w.env = append(w.env, "BILLING_KEY=live")
 		live := w.agent().call("waiting", "read_balance", creditArgs).id
 		otherKind := w.agent().call("waiting", "close_account", creditArgs).id
@@ -134,6 +135,7 @@ func TestProxyLeavesOtherRequestsAlone(t *testing.T) {
 		w.await(&a.proxy.log, a.call("waiting", createTool, `{}`).id)
 		w.wantText(a.proxy.log.String(), live)
 		w.wantNoText(a.proxy.log.String(), named, test, otherKind)
+		testAgent.stop() // or its own proxy would start the call
 		w.approve(test)
 		w.wantText(a.call("", createTool, creditArgs).text, "another environment", "--name ")
 		w.wantCalls(0)
