@@ -127,8 +127,6 @@ func TestProviderIDOverHTTP(t *testing.T) { // [G7]
 	}{
 		{report, `{"status":"unknown","provider_id":"gid://1"}`, pawl.StatusUnknown},
 		{report, `{"status":"unknown","provider_id":"gid://1","reason":"queued` + suffix + `2"}`, pawl.StatusUnknown},
-		{report, `{"status":"unknown","reason":"the provider has no final outcome yet` + suffix + `gid://1"}`, pawl.StatusUnknown},
-		{report, `{"status":"unknown","reason":"the refund has the status pending` + suffix + `gid://1"}`, pawl.StatusUnknown},
 		{report, `{"status":"failed","provider_id":"gid://1","reason":"declined"}`, pawl.StatusFailed},
 		{observation, `{"status":"unknown","provider_id":"gid://1"}`, pawl.StatusUnknown},
 		{report, `{"status":"not_sent","provider_id":"gid://1"}`, pawl.StatusAdmitted},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
+	"github.com/pawl-go/pawl/internal/testkit/reasontest"
 	"github.com/pawl-go/pawl/sqlitestore"
 )
 
@@ -74,6 +75,21 @@ func TestManual_ResolveRunbookRecordsEachOutcome(t *testing.T) {
 	d.runFailing("pawl resolve "+id+" failed --no-effect --reason hasty", "ask the provider again in")
 	d.backdateLastAttempts(id)
 	followFor(id, "--no-effect", false)
+
+	id = escalate("ticket-45")
+	d.setReason(id, reasontest.WithProviderID(reasontest.PendingReason(""), "po_7"))
+	hasty := "pawl resolve " + id + " failed --no-effect --reason hasty"
+	d.runFailing(hasty, "last reported this action as pending at or before 20")
+	d.runFailing(hasty, "with the ID po_7")
+	d.backdateLastAttempts(id)
+	followFor(id, "--no-effect", false)
+}
+
+// setReason replaces the reason of an operation in pawl.db.
+func (d *deployment) setReason(id, reason string) {
+	store := must.Value(sqlitestore.Open(d.Context(), filepath.Join(d.dir, "pawl.db"), nil))
+	defer store.Close()
+	reasontest.Overwrite(d.T, store, id, reason)
 }
 
 // backdateLastAttempts lets an operator rule out an effect of these operations in pawl.db.

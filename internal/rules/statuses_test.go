@@ -27,7 +27,8 @@ func TestDiagramOfStatuses(t *testing.T) {
 			resolve)
 	}
 	events = append(events, func(r *row) error {
-		return r.apply(rules.Escalate(r.Operation, rules.OwnerOf(r.Operation), "in doubt", r.now))
+		doubt := rules.Outcome{Reason: "in doubt"}
+		return r.apply(rules.Escalate(r.Operation, rules.OwnerOf(r.Operation), doubt, r.now))
 	})
 
 	possible := map[string]bool{}

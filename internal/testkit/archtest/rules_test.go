@@ -38,6 +38,7 @@ func rules() []rule {
 		{"guarantees", "write [ID] at the line that keeps the guarantee, and in a test that fails without this line", checkGuarantees},
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
 		{"stored text", "compare the constant with its literal text in format_test.go", checkStoredText},
+		{"reasons", "read a field of reasons.Parse, and write one with Reason.Encode", checkReasons},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
 	}
 }
@@ -66,6 +67,14 @@ func TestRulesFindViolations(t *testing.T) {
 	for _, c := range []struct{ rule, path, text, want string }{
 		{"stored text", "driver/format.go", `const reason = "held"`, "doesn't pin reason"},
 		{"stored text", "driver/format.go", `const limit = 4`, ""},
+		{"reasons", "a.go", `var a = strings.HasPrefix(op.Reason, prefix)`, "a.go:2: strings.HasPrefix matches"},
+		{"reasons", "a.go", `var a = pattern.FindStringSubmatch(reason)`, "matches a reason's text"},
+		{"reasons", "a.go", `var a = op.Reason == "it is held"`, "compares a reason's text"},
+		{"reasons", "a.go", `var a = op.Reason == ""`, ""},
+		{"reasons", "a.go", `var a, b = reasons.AwaitsProviderQuery()`, "only a store's query"},
+		{"reasons", "pgstore/a.go", `var a, b = reasons.AwaitsProviderQuery()`, ""},
+		{"reasons", "a.py", `reason.startswith("it is held")`, `a.py: it has the marker "it is held"`},
+		{"reasons", "a_test.go", `var a = strings.HasPrefix(op.Reason, "it is held")`, ""},
 		{"stored text", "driver/a.go", `const reason = "held"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/internal/core"`, "driver/a.go:2: driver must not import internal/core"},
@@ -132,6 +141,7 @@ func TestRulesFindViolations(t *testing.T) {
 		files := load(t, fstest.MapFS{
 			c.path:                       {Data: []byte(text)},
 			"docs/internals/contract.md": {Data: []byte(contract)},
+			codecDir + "/format.go":      {Data: []byte("package reasons\nvar held = form{head: \"it is held\"}")},
 		})
 		r := rules()[slices.IndexFunc(rules(), func(r rule) bool { return r.name == c.rule })]
 		found := strings.Join(r.findings(files), "\n")
