@@ -274,6 +274,10 @@ func (h goFinder) Find(_ context.Context, call pawl.Call[pawl.Intent]) (pawl.Int
 		return intentOf(h.kind, reply.Details), pawl.FailedRecord(failedID, "declined"), nil
 	case reply.Do == "fail" || reply.Do == "refuse":
 		return nil, pawl.Outcome{}, errors.New(reply.Reason)
+	case reply.Do == "pend":
+		return nil, pawl.Pending(reply.Reason), nil
+	case reply.Do == "try later":
+		return nil, pawl.TryLater(reply.Reason, 0), nil
 	case reply.Status == "unknown":
 		return nil, pawl.Outcome{}, nil
 	case reply.Status == "refused":

@@ -9,6 +9,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/remote"
+	"github.com/pawl-go/pawl/internal/testkit/reasontest"
 )
 
 // results returns the scenarios about fields that only the packages have.
@@ -113,6 +114,30 @@ func refundStatuses() []scenario {
 			})
 			a.wantText("unknown", "pending at the provider")
 		}},
+		{name: "a lookup after an escalation saves the provider's ID", play: func(w *fixture) {
+			w.wantPendingAfterEscalation(pending, "gid:_shop_Refund_1")
+		}},
+		{name: "a lookup after an escalation saves pending without an ID", play: func(w *fixture) {
+			w.wantPendingAfterEscalation(command{Do: "pend"}, "")
+		}},
+		{name: "a rate-limited lookup of a pending refund hasn't failed", play: func(w *fixture) { // [G6]
+			w.provider.stubCalls("find", fixedReply(command{Do: "try later", Reason: "429"}))
+			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, w.provider.refundThen(pending)))
+			history, err := w.adminClient().History(w.ctx, w.operation().ID)
+			w.check(err)
+			want := reasontest.PendingReason("a rate limit has postponed the lookup: 429")
+			if !strings.Contains(fmt.Sprint(history.Events), want) {
+				w.failf("the history is %v", history.Events)
+			}
+		}},
+		{name: "the text of a decline is no fact", play: func(w *fixture) {
+			a := w.openApproved(setup{})
+			w.provider.stubCalls("perform", fixedReply(command{Do: "refuse", Reason: reasontest.NeverStarted}))
+			w.want(a.ask(), "refused")
+			if op := w.wantOutcome("failed", 0); op.NeverStarted {
+				w.failf("the operation is %+v", op)
+			}
+		}},
 		{name: "an error that is returned instead of raised isn't a success", play: func(w *fixture) {
 			call := w.provider.refundThen(command{Do: "return a refusal"})
 			w.wantSuccess(w.startWithUnknownOutcome(setup{hasLookup: true}, call))
@@ -130,6 +155,17 @@ func refundStatuses() []scenario {
 			w.check(err)
 			a.wantText("done", "returned refund")
 		}},
+	}
+}
+
+// wantPendingAfterEscalation checks that Pawl saves the pending result of an escalated operation's lookup.
+func (w *fixture) wantPendingAfterEscalation(found command, providerID string) {
+	w.startWithUnknownOutcome(setup{}, w.provider.refundThen(timeout()))
+	w.wantOutcome("needs_reconciliation", 1)
+	w.provider.stubCalls("find", fixedReply(found))
+	w.want(w.open(setup{hasLookup: true}).do(command{Do: "recover"}), "nothing")
+	if op := w.operation(); !op.Pending || op.ProviderID != providerID {
+		w.failf("the operation is %+v", op)
 	}
 }
 

@@ -13,7 +13,7 @@ from ._watchdog import OVERRUN_GRACE
 def look_up_in_time(
     caller: Caller, handler: Handler, task: Task, save_late: Callable[[Lookup], object], extra_wait: float = 0
 ) -> Lookup:
-    """Like look_up, but fails extra_wait seconds after the task ends. save_late receives a later success or failure."""
+    """Like look_up, but fails extra_wait seconds after the task ends. save_late receives a later answer."""
     future: futures.Future[Lookup] = futures.Future()
 
     def run() -> None:
@@ -23,7 +23,7 @@ def look_up_in_time(
             future.set_exception(error)
 
     def finish_late(_: object) -> None:
-        if future.exception() is None and future.result().status in ("succeeded", "failed"):
+        if future.exception() is None and future.result().status in ("succeeded", "failed", "unknown"):
             save_late(future.result())
 
     caller.session.spawn(run)

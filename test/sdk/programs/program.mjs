@@ -1,7 +1,7 @@
 // Uses the package as the test commands it. program_test.go describes the messages.
 
 import { createInterface } from "node:readline";
-import { Found, NotSent, Pawl, Pending, Refused } from "pawl-client";
+import { Found, NotSent, Pawl, Pending, Refused, TryLater } from "pawl-client";
 import { declared } from "./declared.cjs";
 
 const replies = new Map();
@@ -22,6 +22,8 @@ async function askProvider(kind, name, { key, user, tenant, requestId }, details
       throw new Refused(reply.reason);
     case "not send":
       throw new NotSent(reply.reason);
+    case "try later":
+      throw new TryLater(reply.reason);
     case "pend":
       throw new Pending(reply.reason);
     case "return a refusal":

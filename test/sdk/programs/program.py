@@ -50,6 +50,8 @@ def follow(reply: Message) -> Any:
             raise Refused(reply["reason"])
         case "not send":
             raise NotSent(reply["reason"])
+        case "try later":
+            raise pawl_client.TryLater(reply["reason"])
         case "pend":
             raise pawl_client.Pending(reply["reason"])
         case "return a refusal":
