@@ -255,3 +255,12 @@ func TestHandlersTextIsNoFact(t *testing.T) { // [G7]
 		}
 	}
 }
+
+func TestPostponedLookupIsNotTheProvidersSilence(t *testing.T) { // [X6]
+	onTransfer(t, "an hour's delay", reply{outcome: pawl.Pending("po_1")}, func(p *transfer) {
+		p.lookUp(reply{outcome: pawl.Pending("po_1")}, 15)
+		p.lookUp(reply{outcome: pawl.TryLater("429", time.Hour)}, 3)
+		p.wantPending(pawl.StatusUnknown, "po_1")
+		p.wantNoEffectRejected()
+	})
+}
