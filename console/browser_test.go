@@ -48,6 +48,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.withMonth()
 		case "/endings":
 			s.withEndings()
+		case "/corrections":
+			s.withDeclinedCredit()
 		case "/steps":
 			s.withTwoSteps()
 		case "/tenants":
@@ -93,7 +95,8 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			})
 		}
 	}
-	scripts(t, "", "pages", "actions", "inbox", "history", "team", "endings", "pause", "search", "signin")
+	scripts(t, "",
+		"pages", "actions", "inbox", "history", "team", "endings", "corrections", "pause", "search", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")

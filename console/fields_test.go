@@ -66,7 +66,7 @@ func TestListNeverReadsLikeAnotherListOrAString(t *testing.T) {
 
 func TestOnlyAToolCallShowsItsDirectory(t *testing.T) {
 	for kind, want := range map[string]bool{"mcp.call": true, "command.run": false} {
-		r := requestView{Review: approvals.Review{Kind: kind, Directory: "/srv/shop"}}
+		r := requestPage{requestView: requestView{Review: approvals.Review{Kind: kind, Directory: "/srv/shop"}}}
 		var page strings.Builder
 		err := parsePages().ExecuteTemplate(&page, "decision facts", &pageContext{console: &Console{}, Data: r})
 		if err != nil || strings.Contains(page.String(), r.Directory) != want {

@@ -30,9 +30,22 @@ func checkLink(kind, pattern string) error {
 // A ticketLink is a link from an action to its page in an external system.
 type ticketLink struct{ URL, Host string }
 
-// Ticket expands the link template for an action's kind. It returns nil if there is no template, or if the value for a
-// placeholder is missing or unsafe.
-func (v *pageContext) Ticket(id string, i driver.Intent) *ticketLink {
+// findTicket returns the link for a request, an operation, or a grant that the user has read, or nil. A correction has
+// the same link as the first revision.
+func (v *pageContext) findTicket(operationID, name string, i driver.Intent) (*ticketLink, error) {
+	if !strings.Contains(v.console.options.Links[i.Kind], idPlaceholder) {
+		return v.expandTicket(name, i), nil
+	}
+	id, err := v.session.WithoutRevision(v.ctx, operationID, name)
+	if err != nil {
+		return nil, err
+	}
+	return v.expandTicket(id, i), nil
+}
+
+// expandTicket expands the link template for an action's kind. It returns nil if there is no template, or if the value
+// for a placeholder is missing or unsafe.
+func (v *pageContext) expandTicket(id string, i driver.Intent) *ticketLink {
 	pattern := v.console.options.Links[i.Kind]
 	fields := flattenDetails(i.Details)
 	complete := pattern != ""

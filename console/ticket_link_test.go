@@ -23,7 +23,7 @@ func TestRequestersCannotChooseTheLinkHost(t *testing.T) {
 		`{"a":"."}`: "", `{"a":"../admin"}`: "", `{"a":""}`: "", `{"a":null}`: "", `{"b":1}`: "",
 	} {
 		got := ""
-		if link := v.Ticket("id", driver.Intent{Kind: "pay", Details: details}); link != nil {
+		if link := v.expandTicket("id", driver.Intent{Kind: "pay", Details: details}); link != nil {
 			got = link.URL
 		}
 		if got != want {

@@ -82,7 +82,7 @@ func TestManual_ResolveRunbookRecordsEachOutcome(t *testing.T) {
 	d.runFailing(hasty, "last reported this action as pending at or before 20")
 	d.runFailing(hasty, "with the ID po_7")
 	d.backdateLastAttempts(id)
-	followFor(id, "--no-effect", false)
+	d.run(hasty)
 }
 
 // setReason replaces the reason of an operation in pawl.db.

@@ -66,9 +66,9 @@ func (s *Session) Revoke(ctx context.Context, body api.Revocation) error {
 	if body.Reason == "" && !s.direct {
 		return errInvalid("reason is required: explain why the grant is revoked")
 	}
-	err = s.gates.gate.Revoke(ctx, under, by.Principal, body.Reason)
+	err = s.gates.gate.RevokeRevision(ctx, under, body.Revision, by.Principal, body.Reason)
 	if under.Type == core.UnderGrant && driver.ClassOf(err) == driver.ErrNotFound {
-		return s.explainExternalRevocation(ctx, under.Tenant, under.Name, err)
+		return s.explainExternalRevocation(ctx, under.Tenant, rules.RevisionName(under.Name, body.Revision), err)
 	}
 	return err
 }

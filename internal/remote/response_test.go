@@ -47,6 +47,8 @@ func TestNoCallAcceptsAForeignResponse(t *testing.T) {
 					args = append(args, reflect.ValueOf(t.Context()))
 				case reflect.TypeFor[string]():
 					args = append(args, reflect.ValueOf(id))
+				case reflect.TypeFor[api.ResultQuery]():
+					args = append(args, reflect.ValueOf(api.ResultQuery{ID: id}))
 				default:
 					args = append(args, reflect.Zero(in))
 				}

@@ -122,10 +122,10 @@ func (f *fixture) hooked(method string, hook func() error) requester.Request {
 		return hook()
 	}
 	r := f.request
-	return requester.Request{
-		ID: r.ID, For: r.For, Intent: r.Intent, Wait: r.Wait,
-		Gate: hookedGate{Gate: f.gate, before: before},
-		Ask:  func(ctx context.Context) (pawl.Grant, error) { return f.desk.Ask(ctx, r) },
+	gate := hookedGate{Gate: f.gate, before: before}
+	search := requester.Search{
+		ID: r.ID, For: r.For, Intent: r.Intent,
+		Status: gate.Status,
 		Read: func(ctx context.Context) (requester.Review, error) {
 			if err := before("Read"); err != nil {
 				return requester.Review{}, err
@@ -133,6 +133,12 @@ func (f *fixture) hooked(method string, hook func() error) requester.Request {
 			review, err := f.desk.Get(ctx, r.For, r.ID)
 			return requester.Review(review), err
 		},
+	}
+	return requester.Request{
+		ID: r.ID, For: r.For, Intent: r.Intent, Wait: r.Wait,
+		Gate:   gate,
+		Ask:    func(ctx context.Context) (pawl.Grant, error) { return f.desk.Ask(ctx, r) },
+		Search: search.Run,
 	}
 }
 
