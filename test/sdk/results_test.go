@@ -55,6 +55,25 @@ func results() []scenario {
 			}
 		}},
 	}
+	rows = append(rows, scenario{name: "status is one request", play: func(w *fixture) {
+		a := w.open(setup{})
+		wantOneRequest := func(status string) {
+			var requests atomic.Int32
+			w.proxy.set(func(x *exchange) *response {
+				requests.Add(1)
+				return x.forward()
+			})
+			w.want(a.do(command{Do: "status"}), status)
+			if n := requests.Load(); n != 1 {
+				w.failf("the status %q took %d requests", status, n)
+			}
+		}
+		wantOneRequest("nothing")
+		w.want(a.ask(), "waiting")
+		wantOneRequest("waiting")
+		w.want(a.do(command{Do: "withdraw"}), "refused")
+		wantOneRequest("refused")
+	}})
 	rows = append(rows, refundStatuses()...)
 	rows = append(rows, waitsForOutcome("status waits for the operation", ""),
 		waitsForOutcome("status polls the request of an operation that it can't read", "/v1/operations/"))

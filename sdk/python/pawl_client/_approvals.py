@@ -12,8 +12,9 @@ from ._errors import Invalid, Problem
 from ._http import Server
 from ._request import check_name, review_path
 from ._review import Page, Review, to_review
+from ._revision import stored_name
 from ._session import Session
-from ._shapes import is_review, with_list
+from ._shapes import is_operation_status, is_review, with_list
 
 T = TypeVar("T")
 Step = Callable[[Server], T]
@@ -21,7 +22,7 @@ Headers = dict[str, str]
 
 
 class Approvals(ABC):
-    """The part of Pawl that reads and decides requests. The server checks who may do what.
+    """The part of Pawl that reads, decides, and revokes requests. The server checks who may do what.
 
     user is the signed-in user, which requires the on_behalf permission. None means the token's own user. roles are the
     user's roles, in addition to those in the server's configuration. To decide, the token needs the approve permission
@@ -177,6 +178,25 @@ class Approvals(ABC):
         step = _decide(_identify(user, roles, tenant), seen, False, why)
         return await self._wait_async(step)
 
+    def revoke(
+        self, id: str, *, user: str | None, why: str, tenant: str | None = None, revision: int | None = None
+    ) -> None:
+        """Ends any user's approval request, or an unused grant, in the user's tenant. Its action then never starts.
+
+        The token needs the revoke permission, and your application must check that the user may do this. The requester
+        can read why. A colleague can then ask for the next revision, with other details.
+
+        Raises NotAllowed if the action has started, and Invalid if there is no such request. Without revision, it
+        raises Reused if a later revision has taken effect, or still can, and doesn't stop it.
+        """
+        self._wait(_revoke(_identify(user, (), tenant), id, why, revision))
+
+    async def revoke_async(
+        self, id: str, *, user: str | None, why: str, tenant: str | None = None, revision: int | None = None
+    ) -> None:
+        """The async variant of revoke."""
+        await self._wait_async(_revoke(_identify(user, (), tenant), id, why, revision))
+
     def _wait(self, step: Step[T]) -> T:
         caller = SyncCaller(self._session())
         return cast(T, caller.wait(partial(_respond, caller, step), self._timeout()))
@@ -255,5 +275,16 @@ def _decide(headers: Headers, seen: str, approve: bool, why: str) -> Step[Review
     def step(server: Server) -> Review:
         body = server.send("/v1/answers", is_review, {"seen": seen, "approve": approve, "why": why}, headers).body
         return to_review(body, server.address.link(body))
+
+    return step
+
+
+def _revoke(headers: Headers, id: str, why: str, revision: int | None) -> Step[None]:
+    check_name("id", id)
+    stored_name(id, revision)  # checks the number
+    revocation = {"under": {"grant": id}, "reason": why, "revision": revision or 0}
+
+    def step(server: Server) -> None:
+        server.send("/v1/revocations", is_operation_status, revocation, headers)
 
     return step

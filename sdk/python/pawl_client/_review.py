@@ -91,7 +91,11 @@ def _describe(body: JSON) -> list[str]:
         "Reason": "why",
         "Requested at": "asked_at",
         "Rule": "rule",
+        "Corrects": "corrects",
     }
+    if corrects := body.get("corrects"):
+        shown = ("name", "status", "reason", "kind", "details")
+        body = {**body, "corrects": {name: corrects[name] for name in shown if name in corrects}}
     return [
         _reveal(line)
         for label, name in fields.items()

@@ -6,7 +6,20 @@ import unittest
 from typing import Any
 from unittest.mock import patch
 
-from pawl_client import Call, Done, Ended, Invalid, Misconfigured, NotSent, Pawl, Pending, Refused, Reused, Unavailable
+from pawl_client import (
+    Call,
+    Done,
+    Ended,
+    Invalid,
+    Misconfigured,
+    NotSent,
+    Pawl,
+    Pending,
+    Refused,
+    Reused,
+    Revision,
+    Unavailable,
+)
 from pawl_client._http import Response, Server
 from pawl_client.testing import TemporaryServer
 
@@ -78,6 +91,48 @@ class RevisionTest(unittest.TestCase):
             result = self.refund.ask("a", {"amount": "3"}, user="alice", revision=3)
             self.assertEqual((result.next_step, result.next_revision), ("stop", 3))
 
+    def test_ended_revision_leads_to_its_correction(self) -> None:
+        with TemporaryServer(self.pawl):
+            self.once("a", "declined", revision=1)
+            paid = self.once("a", "1", revision=2)
+            result: Any = self.refund.status("a", user="shop")
+            want = Revision(2, "done", "done", name="a/2", operation_id=paid.operation_id, value="re_1")
+            self.assertEqual(result.other_revision, want)
+            self.assertEqual((result.next_step, result.new_id_safe), ("correct", True))
+            self.assertRegex(result.text, "^Revision 2 has succeeded")
+            self.assertRaisesRegex(Ended, "revision 2 may have", self.once, "a", "declined", check=True)
+
+            self.once("b", "declined", revision=1)
+            self.once("b", "1", revision=2, user="other")
+            result = self.refund.status("b", user="shop")
+            self.assertEqual(result.other_revision, Revision(2, "unknown", "investigate"))
+
+    def test_stop_without_a_revision_misses_no_correction(self) -> None:
+        with TemporaryServer(self.pawl, approvals=[{"kind": "refund.create"}]):
+            for revision in 1, 2:
+                self.refund.ask("a", {"amount": str(revision)}, user="alice", revision=revision)
+            for stop in self.refund.withdraw, self.pawl.revoke:
+                with self.assertRaises(Reused) as reused:
+                    stop("a", user="alice", why="wrong amount")
+                self.assertEqual(reused.exception.revision, 2)
+                stop("a", user="alice", why="wrong amount", revision=1)
+            review: Any = self.pawl.review("a/2", user="bob")
+            self.assertRegex(review.text, r'Corrects: {\s+"name": "a",[^}]+"amount": "1"')
+
+            self.assertRaises(Reused, self.refund.ask, "a", {"amount": "3"}, user="carol", revision=3)
+            asyncio.run(self.pawl.revoke_async("a", user="carol", why="wrong amount", revision=2))
+            self.assertEqual(self.refund.ask("a", {"amount": "3"}, user="carol", revision=3).status, "waiting")
+            self.assertRaises(Invalid, self.pawl.revoke, "unknown", user="carol", why="wrong amount")
+
+    def test_status_is_one_request(self) -> None:
+        with TemporaryServer(self.pawl):
+            self.once("paid", "1")
+            self.once("declined", "declined")
+            for id in "paid", "declined", "unknown":
+                with patch.object(Server, "send", autospec=True, side_effect=Server.send) as send:
+                    self.refund.status(id, user="shop", revision=1)
+                self.assertEqual([call.args[1] for call in send.call_args_list], ["/v1/results"], id)
+
     def test_old_server_gets_no_call(self) -> None:
         send = Server.send
 
@@ -95,6 +150,8 @@ class RevisionTest(unittest.TestCase):
     def test_test_server_can_give_each_caller_its_own_keys(self) -> None:
         with TemporaryServer(self.pawl):
             self.once("a", "1")
-            self.assertRaises(Reused, self.once, "a", "1", user="sms")
+            with self.assertRaises(Reused) as reused:
+                self.once("a", "1", user="sms")
+            self.assertEqual(reused.exception.reason, "used_by_other")
         with TemporaryServer(self.pawl, keys_per_caller=["refund.create"]):
             self.assertEqual([self.once("a", "1", user=user).status for user in ("mail", "sms")], ["done", "done"])

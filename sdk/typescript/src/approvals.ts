@@ -1,10 +1,11 @@
-// The requests behind the client's methods that list and decide approval requests. The server checks who may do what.
+// The requests behind the client's methods that list, decide, and revoke requests. The server checks who may do what.
 
 import { asProblem, Invalid } from "./errors.js";
 import type { Headers, Server } from "./http.js";
 import { checkName, reviewPath } from "./names.js";
 import { type Page, type Review, type ReviewBody, toReview } from "./review.js";
-import { isReview, withList } from "./shapes.js";
+import { type RevisionOptions, storedName } from "./revision.js";
+import { isOperationStatus, isReview, withList } from "./shapes.js";
 
 export interface Approver {
   /** The signed-in user, which requires the on_behalf permission. null means the token's own user. */
@@ -29,6 +30,11 @@ export interface ListOptions {
 export interface DecisionOptions extends Approver {
   /** The reason for the decision. The request's log keeps it, and the requester's error has a denial's reason. */
   why?: string;
+}
+
+export interface RevokeOptions extends Omit<Approver, "roles">, RevisionOptions {
+  /** The reason, which the requester can read. */
+  why: string;
 }
 
 export async function listRequests(
@@ -73,6 +79,14 @@ export async function decide(
   const decision = { seen, approve, why: options.why };
   const { body } = await server.send<ReviewBody>("/v1/answers", decision, { shape: isReview, headers });
   return toReview(body, server.url);
+}
+
+export async function revoke(server: Server, id: string, options: RevokeOptions): Promise<void> {
+  checkName("id", id);
+  const headers = identify(options);
+  storedName(id, options.revision); // checks the number
+  const revocation = { under: { grant: id }, revision: options.revision, reason: options.why };
+  await server.send("/v1/revocations", revocation, { shape: isOperationStatus, headers });
 }
 
 /** Returns the headers that name the user. */

@@ -34,6 +34,11 @@ function errorOf(result: Result): Error {
   if (result.status !== "refused") {
     return new Unavailable(`the action may have happened, or still can; retry the call with the same ID; ${state}`);
   }
+  const other = result.otherRevision;
+  if (other && !other.newIdSafe) {
+    const doubt = `revision ${other.revision} may have taken effect, or may still`;
+    return new Ended(`this ID has ended, but ${doubt}; ${state}`);
+  }
   if (result.newIdSafe) return new Ended(`the action has ended, and nothing happened; ${state}`);
   return new Ended(`the action has ended without a success, but it may have happened; ${state}`);
 }

@@ -54,6 +54,7 @@ export type ReviewBody = RequestBody & {
   same_action?: unknown[];
   searched_since?: string;
   call_warnings?: string[];
+  corrects?: { name: string; status: string; reason?: string; kind: string; details?: Details };
 };
 
 /** Converts a request. server is the base URL for its link. */
@@ -84,6 +85,7 @@ export function toReview(body: ReviewBody, server: string): Review {
 
 /** Returns a line for each value. The values are JSON, so that a requester can't forge a line. */
 function describe(body: ReviewBody): string[] {
+  const { name, status, reason, kind, details } = body.corrects ?? {};
   return Object.entries({
     Request: body.id,
     Action: body.kind,
@@ -94,6 +96,7 @@ function describe(body: ReviewBody): string[] {
     Reason: body.why,
     "Requested at": body.asked_at,
     Rule: body.rule,
+    Corrects: body.corrects && { name, status, reason, kind, details },
   })
     .filter(([, value]) => value !== undefined)
     .flatMap(([label, value]) => `${label}: ${JSON.stringify(value, null, 2)}`.split("\n").map(reveal));

@@ -33,6 +33,11 @@ export function grantOrReview(id: string): Shape {
   return (body) => body.grant === id || isReview(body);
 }
 
+/** Matches what the server has found under an ID, which can be nothing. */
+export function resultOf(id: string): Shape {
+  return (body) => body.id === id;
+}
+
 export function withList(name: string): Shape {
   return (body) => Array.isArray(body[name]);
 }

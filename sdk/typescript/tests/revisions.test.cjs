@@ -24,7 +24,7 @@ async function setUp(t, options) {
   const server = await TemporaryServer.start(pawl, options);
   t.after(() => server.close());
   const once = (id, amount, more) => refund.once(id, { amount }, { user: "shop", check: false, ...more });
-  return { refund, server, calls, once };
+  return { pawl, refund, server, calls, once };
 }
 
 test("check is required, and returns only a success", async (t) => {
@@ -71,10 +71,45 @@ test("a request replaces its previous revision", async (t) => {
   assert.equal(await ask(3), "stop 3");
 });
 
+test("an ended revision leads to its correction", async (t) => {
+  const { refund, once } = await setUp(t);
+  await once("a", "declined", { revision: 1 });
+  const { operationId } = await once("a", "1", { revision: 2 });
+  const result = await refund.status("a", { user: "shop" });
+  const paid = { revision: 2, status: "done", nextStep: "done", name: "a/2", operationId, value: "re_1" };
+  assert.deepEqual(result.otherRevision, { ...paid, newIdSafe: undefined });
+  assert.deepEqual([result.nextStep, result.newIdSafe], ["correct", true]);
+  assert.match(result.text, /^Revision 2 has succeeded/);
+  await assert.rejects(once("a", "declined", { check: true }), { name: "Ended", message: /revision 2 may have/ });
+
+  await once("b", "declined", { revision: 1 });
+  await once("b", "1", { revision: 2, user: "other" });
+  const { otherRevision } = await refund.status("b", { user: "shop" });
+  assert.equal(JSON.stringify(otherRevision), '{"revision":2,"nextStep":"investigate","status":"unknown"}');
+});
+
+test("a stop without a revision misses no correction", async (t) => {
+  const { pawl, refund } = await setUp(t, { approvals: [{ kind: "refund.create" }] });
+  const ask = (user, revision) => refund.ask("a", { amount: `${revision}` }, { user, revision });
+  await ask("alice", 1);
+  await ask("alice", 2);
+  const why = "wrong amount";
+  for (const stop of [refund.withdraw.bind(refund), pawl.revoke.bind(pawl)]) {
+    await assert.rejects(stop("a", { user: "alice", why }), { name: "Reused", revision: 2 });
+    await stop("a", { user: "alice", why, revision: 1 });
+  }
+  assert.match((await pawl.review("a/2", { user: "bob" })).text, /Corrects: {\s+"name": "a",[^}]+"amount": "1"/);
+
+  await assert.rejects(ask("carol", 3), Reused);
+  await pawl.revoke("a", { user: "carol", why, revision: 2 });
+  assert.equal((await ask("carol", 3)).status, "waiting");
+  await assert.rejects(pawl.revoke("unknown", { user: "carol", why }), Invalid);
+});
+
 test("the test server can give each caller its own keys", async (t) => {
   const shared = await setUp(t);
   await shared.once("a", "1");
-  await assert.rejects(shared.once("a", "1", { user: "sms" }), Reused);
+  await assert.rejects(shared.once("a", "1", { user: "sms" }), { name: "Reused", reason: "used_by_other" });
   const { once } = await setUp(t, { keysPerCaller: ["refund.create"] });
   for (const user of ["mail", "sms"]) assert.equal((await once("a", "1", { user })).status, "done");
 });

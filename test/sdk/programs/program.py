@@ -53,7 +53,7 @@ def follow(reply: Message) -> Any:
         case "try later":
             raise pawl_client.TryLater(reply["reason"])
         case "pend":
-            raise pawl_client.Pending(reply["reason"])
+            raise pawl_client.Pending(reply.get("reason", ""))
         case "return a refusal":
             return Refused("declined")
         case "fail":
