@@ -8,8 +8,8 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 )
 
-// addOtherRecords completes the view of op with what its log and the other revisions show [A24].
-func (view *Operation) addOtherRecords(
+// addOtherRecords completes o, the view of op, with what its log and the other revisions show [A24].
+func (o *Operation) addOtherRecords(
 	ctx context.Context, s driver.Store, op driver.Operation, log []driver.Entry,
 ) error {
 	chain, err := core.FindChain(ctx, s, driver.Known{Operation: &op})
@@ -17,22 +17,18 @@ func (view *Operation) addOtherRecords(
 		return err
 	}
 	everything := rules.View{Store: new(s.Identity())}
-	view.OtherRevision = everything.DescribeOther(chain, func(rules.Link) bool { return true })
+	o.OtherRevision = everything.DescribeOther(chain, func(rules.Link) bool { return true })
 
 	other := chain.LiveOther()
-	dispute := rules.DisputeOf(op, log, other)
 	if op.Status == driver.Succeeded && other != nil && other.HasSucceeded() {
-		view.DuplicateSuspected = append(view.DuplicateSuspected, "two revisions have succeeded")
-		if op.Marks == 0 { // only the earlier revision has a mark, so its log has the repair
-			earlierLog, err := s.Entries(ctx, other.Operation.ID)
-			if err != nil {
-				return err
-			}
-			dispute = rules.DisputeOf(*other.Operation, earlierLog, chain.Own())
-		}
+		o.DuplicateSuspected = append(o.DuplicateSuspected, "two revisions have succeeded")
 	}
-	view.Repaired = dispute.IsClosed()
-	view.ProbableCause = probableCause(op, log, dispute, other != nil)
+	dispute, err := core.FindDispute(ctx, s, op, log, chain)
+	if err != nil {
+		return err
+	}
+	o.Repaired = dispute.IsClosed()
+	o.ProbableCause = probableCause(op, log, dispute, other != nil)
 	return nil
 }
 

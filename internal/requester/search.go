@@ -80,7 +80,9 @@ func (s Search) Run(ctx context.Context) (Found, error) {
 func (s Search) findOperation(ctx context.Context, isWaiting, hasRequest bool) (Found, error) {
 	granted, err := s.readOperation(ctx, pawl.Request{Under: pawl.Grant{Tenant: s.For.Tenant, ID: s.name()}})
 	status := granted.Operation.Status
-	if status != "" && status != pawl.StatusFailed && status != pawl.StatusRevoked {
+	hasStarted := status != "" && status != pawl.StatusRevoked
+	// Without an intent, the grant can be another action's, or another issuer's.
+	if hasStarted && status != pawl.StatusFailed && s.Intent != nil {
 		return granted, nil
 	}
 	keyed, keyErr := s.readKey(ctx)
@@ -89,7 +91,7 @@ func (s Search) findOperation(ctx context.Context, isWaiting, hasRequest bool) (
 		return Found{}, keyErr
 	case keyed.IsKey && keyed.Operation.Status != pawl.StatusFailed:
 		return keyed, nil
-	case err != nil || status == pawl.StatusFailed:
+	case err != nil || hasStarted:
 		return granted, err
 	case keyed.IsKey && isWaiting: // after its key, it can't be approved
 		return keyed, nil

@@ -32,6 +32,7 @@ func DisputeOf(op driver.Operation, log []driver.Entry, other *Link) Dispute {
 	wasHandled := false
 	for _, e := range log {
 		r := report{outcome: e.Outcome, reason: e.Reason}
+		isRedelivered := seen[r] && (e.Effect == EffectLogged || e.Effect == EffectDuplicate)
 		switch {
 		case IsRepair(e):
 			d = Dispute{Since: e.At, IsRepaired: true}
@@ -39,7 +40,7 @@ func DisputeOf(op driver.Operation, log []driver.Entry, other *Link) Dispute {
 		case e.Type == EntryResolution:
 			d = Dispute{IsOpen: other != nil, Since: e.At}
 			wasHandled = true
-		case !wasHandled || !seen[r] && isConflicting(op, e): // a provider can deliver a report again
+		case !isRedelivered && (!wasHandled || isConflicting(op, e)):
 			d = Dispute{IsOpen: true, Since: e.At, IsRepaired: d.IsRepaired && e.Outcome == OutcomeFailed.String()}
 		}
 		seen[r] = true
@@ -50,6 +51,20 @@ func DisputeOf(op driver.Operation, log []driver.Entry, other *Link) Dispute {
 	// A full log only counts a report that changes nothing, and that can be another success.
 	if len(log) > 0 && op.Entries > log[len(log)-1].Number {
 		d.IsOpen = true
+	}
+	return d
+}
+
+// DisputeOfCorrection is [DisputeOf] for a revision that has succeeded after an earlier one. pair is the dispute of
+// that one, whose log has the repair of both.
+func DisputeOfCorrection(op driver.Operation, log []driver.Entry, pair Dispute) Dispute {
+	if op.Marks == 0 {
+		return pair
+	}
+	d := DisputeOf(op, log, nil)
+	if d.IsOpen && pair.IsRepaired && WasReversed(op, log) { // the operator can have undone this one
+		d.IsRepaired = true
+		d.IsOpen = d.Since.After(pair.Since)
 	}
 	return d
 }

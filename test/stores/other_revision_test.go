@@ -399,3 +399,55 @@ func TestBothRevisionsReportADoublePaymentUntilItsRepair(t *testing.T) { // [A24
 		want(false, "both operation IDs")
 	})
 }
+
+func TestReversalOfTheCorrectionBelongsToTheRepair(t *testing.T) { // [A24]
+	for _, isWebhookFirst := range []bool{true, false} {
+		c := newCorrections(t, enginetest.Memory.NewURL(t))
+		first, second := c.pay("shop", "a", 1, "declined"), c.pay("shop", "a", 2, "x")
+		c.observe(first, "declined", pawl.Succeeded("late"))
+		if isWebhookFirst {
+			c.observe(second, "x", pawl.Failed("reversed"))
+		}
+		repair := admin.Resolution{Repaired: true, By: "olga", Reason: "undid the second"}
+		must.Value(admin.Resolve(t.Context(), c.store, first.ID, repair))
+		c.observe(second, "x", pawl.Failed("reversed"))
+		got := c.history(second)
+		if got.Repaired != isWebhookFirst || !strings.Contains(got.ProbableCause, "don't undo") {
+			t.Errorf("if the webhook is first (%v), the correction has %+v", isWebhookFirst, got)
+		}
+	}
+}
+
+func TestEveryErrorOfAReplacedRequestNamesItsCorrection(t *testing.T) { // [A24]
+	c := newCorrections(t, enginetest.Memory.NewURL(t)).withApprovals()
+	c.ask("ann", "a", 1, "x")
+	c.ask("ann", "a", 2, "y")
+	c.approveAndRun(requestOf("ann", "a", 2, "y"))
+	replaced := requestOf("ann", "a", 0, "x")
+	check := func() {
+		t.Helper()
+		_, askErr := c.desk.Ask(t.Context(), replaced)
+		_, runErr := c.desk.Run(t.Context(), replaced)
+		_, resultErr := c.desk.Result(t.Context(), replaced)
+		_, executeErr := c.gate.Execute(t.Context(), pawl.Request{Under: pawl.Grant{ID: "a"}, Caller: replaced.For})
+		for _, err := range []error{askErr, runErr, resultErr, executeErr} {
+			if !errors.Is(err, pawl.ErrRefused) || !strings.Contains(err.Error(), "has the status succeeded") ||
+				strings.Contains(err.Error(), "next revision") {
+				t.Errorf("got %v", err)
+			}
+		}
+	}
+	check()
+	must.Succeed(t, admin.Erase(t.Context(), c.store, c.review("ann", "a").OperationID))
+	check()
+}
+
+func TestNothingIsLinkedToADenial(t *testing.T) { // [A24]
+	c := newCorrections(t, enginetest.Memory.NewURL(t)).withApprovals()
+	c.ask("ann", "invoice", 0, "x")
+	must.Value(c.desk.Deny(t.Context(), pawl.Caller{Principal: "lead"}, c.review("lead", "invoice").Seen, ""))
+	c.ask("ann", "invoice/2", 0, "y")
+	if corrects := c.review("lead", "invoice/2").Corrects; corrects != nil {
+		t.Errorf("it corrects %+v", corrects)
+	}
+}
