@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
@@ -112,10 +113,58 @@ func TestTwoSucceededRevisionsStayInTheInboxUntilTheirRepair(t *testing.T) { // 
 	form.submit("reason", "").wantText(http.StatusBadRequest, "what you did")
 	form.submit("reason", "undid the second")
 	wantInInbox(false)
-	s.page("bob", "operations", "r").wantText(http.StatusOK, "undid the second", "!It is repaired")
+	s.page("bob", "operations", "r").wantText(http.StatusOK, "undid the second", "!It is repaired", "!followed")
 	s.page("bob", "operations", "r/2").wantText(http.StatusOK, "don't undo anything again", "!Undo one")
 
 	s.observe("r", refund("40.00"), api.Outcome{Status: api.Failed, Reason: "reversed"})
 	wantInInbox(true)
 	s.page("bob", "operations", "r").wantText(http.StatusOK, "Don't undo or pay anything", "!Undo one")
+}
+
+func TestCorrectedOutcomeWithoutARevisionIsNoDoublePayment(t *testing.T) {
+	s := newSite(t)
+	s.correct(1)
+	s.page("bob", "operations", "corrected-0").wantText(http.StatusOK, "also reported as failed", "!two revisions")
+}
+
+func TestAuditorSeesTheKeyThatARequestCorrects(t *testing.T) { // [A24, S1]
+	s := newSite(t)
+	s.release("olga", "credit.create")
+	s.run("key", "a", creditOf("700.00"), api.Failed)
+	s.askRevision("a", 2, creditOf("70.00"))
+	s.page("audrey", "requests", "a/2").wantText(http.StatusOK, "This corrects revision 1")
+	s.page("carol", "requests", "a/2").wantText(http.StatusOK, "!corrects", "!700")
+}
+
+func TestCancellationNamesTheOpenCorrection(t *testing.T) { // [A24]
+	s := newSite(t).withDeclinedCredit()
+	s.askRevision("ticket", 2, creditOf("70.00"))
+	s.askRevision("ticket", 3, creditOf("7.00"))
+	canceled := must.Value(s.as("olga").Cancel(s.Context(), s.ids["ticket/2"], api.Cancellation{Reason: "wrong"}))
+	if other := canceled.OtherRevision; canceled.Changed || other == nil || other.OperationID != s.ids["ticket/3"] {
+		t.Errorf("got %+v", canceled)
+	}
+}
+
+func TestResultHasOnlyTheNamedCallersAction(t *testing.T) { // [S1]
+	s := newSite(t)
+	s.ask("alice", "request", credit(), "")
+	s.run("key", "key", refund("1.00"), api.Succeeded)
+	as := func(name string) api.From { return api.FromCaller(pawl.Caller{Principal: name, Tenant: "acme"}) }
+	for name, c := range map[string]struct {
+		query   api.ResultQuery
+		isFound bool
+	}{
+		"a request":         {api.ResultQuery{ID: "request", From: as("alice")}, true},
+		"another's request": {api.ResultQuery{ID: "request", From: as("dave")}, false},
+		"another kind":      {api.ResultQuery{ID: "request", Kind: "refund.create", From: as("alice")}, false},
+		"a key":             {api.ResultQuery{ID: "key", Intent: new(refund("1.00")), From: as("alice")}, true},
+		"other details":     {api.ResultQuery{ID: "key", Intent: new(refund("2.00")), From: as("alice")}, false},
+		"only a name":       {api.ResultQuery{ID: "key", From: as("alice")}, false},
+	} {
+		got := must.Value(s.as("auditor").Result(s.Context(), c.query))
+		if isFound := got.Request != nil || got.Operation != nil; isFound != c.isFound {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
 }

@@ -451,3 +451,15 @@ func TestNothingIsLinkedToADenial(t *testing.T) { // [A24]
 		t.Errorf("it corrects %+v", corrects)
 	}
 }
+
+func TestCorrectionCanBeRevokedAfterALateSuccess(t *testing.T) { // [A24]
+	c := newCorrections(t, enginetest.Memory.NewURL(t)).withApprovals()
+	c.ask("ann", "a", 1, "declined")
+	first := c.approveAndRun(requestOf("ann", "a", 1, "declined"))
+	c.ask("ann", "a", 2, "x")
+	c.observe(first, "declined", pawl.Succeeded("late"))
+	if got := describeOther(c.review("lead", "a/2").OtherRevision); got != "1 succeeded investigate" {
+		t.Errorf("its approver sees %q", got)
+	}
+	must.Succeed(t, c.revoke("a/2"))
+}
