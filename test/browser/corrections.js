@@ -15,7 +15,7 @@ for (const viewport of [desktop, phone]) {
     await says(page, "This revision has ended");
     await page.getByRole("link", { name: "revision 2" }).click();
     await says(page, "This corrects");
-    assert.match(await page.locator("table.compare tbody").innerText(), /^amount\s+"700.00"\s+"7000.00"\s*$/i);
+    assert.deepEqual(await page.locator(".change").allInnerTexts(), ['amount was "700.00", and is now "7000.00"']);
     await screenshot(page, `${viewport.width} correction`);
 
     await page.getByRole("link", { name: "revision 1" }).click();
