@@ -39,6 +39,7 @@ func TestGrantsCanBeIssuedUsedAndRevoked(t *testing.T) {
 	}
 	s.want(200, rootToken, issue, grant("t-1", "ok"))
 	s.want(422, rootToken, "POST /v1/status", bodyFor("grant", "t-1", intent("other")))
+	s.want(422, rootToken, "POST /v1/results", `{"id":"t-1",`+intent("other")+`,`+asAlice+`}`)
 	revocation := func(name string) string { return bodyFor("grant", name, `"reason":"not wanted"`) }
 	s.want(409, rootToken, revoke, revocation("t-1"))
 	s.want(404, rootToken, revoke, revocation("t-2"))

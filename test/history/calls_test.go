@@ -33,6 +33,7 @@ func apiCalls() []string {
 		`alice POST /v1/operations {"under": {"grant": "{approved}"}}`,
 		`alice POST /v1/withdrawals {"id": "{pending}"}`,
 		`alice POST /v1/status {"under": {"grant": "original"}}`,
+		`alice POST /v1/results {"id": "original", "revision": 1}`,
 		`alice GET /v1/operations/{done_id}`,
 		`alice GET /v1/kinds/mail.send`,
 		`alice GET /v1/approvals`,
