@@ -180,7 +180,8 @@ func (p *proxy) record(route string, body []byte) (f fault, isPoll bool) {
 	// After a failed long poll, a client can fall back to plain reads.
 	isPoll = strings.HasSuffix(route, "-poll") || route == "GET-approvals" && p.injected > 0 && p.call.wroteOrPolled
 	isWrite := strings.HasPrefix(route, "POST") &&
-		!strings.HasSuffix(route, "-status") && !strings.HasSuffix(route, "-search")
+		!strings.HasSuffix(route, "-status") && !strings.HasSuffix(route, "-results") &&
+		!strings.HasSuffix(route, "-search")
 	if p.injected < len(p.plan.faults) && (p.injected > 0 || name == p.plan.request) {
 		f = p.plan.faults[p.injected]
 		p.injected++
