@@ -238,6 +238,9 @@ func dumpStore(t *testing.T, store string) (rows []string) {
 		if document[0].Value == "probe" { // each Open writes it
 			continue
 		}
+		if document[0].Value == "names" { // each migration moves the cursor of its sweep
+			document = slices.DeleteFunc(document, func(field bson.E) bool { return field.Key != "scopes" })
+		}
 		if document[0].Value != "settings" {
 			rows = append(rows, document.String())
 			continue
