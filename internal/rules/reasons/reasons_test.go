@@ -116,3 +116,12 @@ func FuzzParse(f *testing.F) {
 		checkEncoding(t, Reason{Text: stored})
 	})
 }
+
+func TestReapprovalNamesOnlyItsOwnRequest(t *testing.T) {
+	r := Parse(Reapproved("call-1", "the tool timed out"))
+	for id, want := range map[string]bool{"call-1": true, "call": false, "call-2": false} {
+		if r.IsReapprovedAs(id) != want {
+			t.Errorf("for %s, got %v", id, !want)
+		}
+	}
+}
