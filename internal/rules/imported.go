@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 	"crypto/sha256"
+	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -12,11 +13,31 @@ import (
 
 // IsImported reports whether an import added op. This store has permitted no call for it.
 func IsImported(op driver.Operation) bool {
-	return op.CallBy.Unix() == callByOfExport || lacksStartTime(op)
+	marker := op.CallBy.Unix()
+	return marker == callByOfExport || marker == callByOfRuledOutExport || lacksStartTime(op)
 }
 
 // lacksStartTime reports whether op.CreatedAt is only the time of an import, which came after the action's calls.
-func lacksStartTime(op driver.Operation) bool { return op.CallBy.Unix() == callByOfList }
+func lacksStartTime(op driver.Operation) bool {
+	marker := op.CallBy.Unix()
+	return marker == callByOfList || marker == callByOfRuledOutList
+}
+
+// isUnprovenImport reports whether an import added op, and nothing has ruled out the effect of its lost calls since.
+func isUnprovenImport(op driver.Operation) bool {
+	marker := op.CallBy.Unix()
+	return marker == callByOfExport || marker == callByOfList
+}
+
+// markImportProven makes [isUnprovenImport] false.
+func markImportProven(op *driver.Operation) {
+	switch op.CallBy.Unix() {
+	case callByOfExport:
+		op.CallBy = time.Unix(callByOfRuledOutExport, 0)
+	case callByOfList:
+		op.CallBy = time.Unix(callByOfRuledOutList, 0)
+	}
+}
 
 // storeAsIncomplete gives op the form of an erased operation, with zeros for the hash of each part that it lacks.
 // claim is the hash of its claim, which it needs only if it lacks its name. It can be nil.

@@ -70,6 +70,7 @@ func TestImportKeepsOnlyTheEndingThatItLists(t *testing.T) { // [X2, X4]
 			return decision.Write
 		}
 		importOnce()
+		c.listed = repeated(c.listed)
 		if NewIDSafe(op) != c.keeps || op.Status != c.stored.Status || importOnce() {
 			t.Errorf("%s: the import leaves %+v", name, op)
 		}
@@ -90,7 +91,7 @@ func TestDeclineDoesntCoverAnImportedFailureThatMayStillRun(t *testing.T) { // [
 	} {
 		calling := driver.Operation{Status: driver.Admitted, Fence: 1, Permits: 1, Permitted: 1}
 		op := importInto(&calling, c.listed).Next
-		if importInto(&op, c.listed).Write {
+		if importInto(&op, repeated(c.listed)).Write {
 			t.Errorf("a second import of %+v changes the operation", c.listed)
 		}
 		change, _ := Report(op, OwnerOf(op), Outcome{Type: OutcomeFailed}, 0, importTime)
@@ -114,7 +115,7 @@ func TestDeclineDoesntCoverAnotherActionUnderItsID(t *testing.T) { // [X4]
 			t.Errorf("%v: the import creates an operation for an unused request", status)
 		}
 		decision := Import(&driver.Identity{}, driver.Known{Operation: &op, Now: importTime}, listed, "olga")
-		if decision.Problem != OtherAction || decision.Write == safe || (len(decision.Entries) == 0) != safe {
+		if decision.Problem != OtherAction || HasAssumedCalls(decision.Next) == safe || len(decision.Entries) != 1 {
 			t.Fatalf("%v: the import decides %+v", status, decision)
 		}
 		owner := OwnerOf(op)
