@@ -62,6 +62,7 @@ func serveHealth(v *pageContext) (err error) {
 	operations.fill("Operations", p.Started, []chartSeries{
 		{Key: "succeeded", Name: "succeeded"},
 		{Key: "failed", Name: "failed or canceled"},
+		{Key: rules.StatusMaybeDone, Name: "maybe done"},
 		{Key: access.InProgress, Name: "in progress"},
 		{Key: access.NeedsOperator, Name: "needs an operator"},
 	})

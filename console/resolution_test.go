@@ -4,7 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
 func TestOperatorRecordsTheProvidersConfirmation(t *testing.T) { // [X6]
@@ -34,4 +38,39 @@ func TestFormShowsWhenTheActionWasLastPending(t *testing.T) { // [X6]
 	form := bob.get("operations/{dropped}/failed").
 		wantText(200, "last reported this action as pending at or before", reportedAt, "with the ID re_7")
 	form.submit("reason", "ticket 7", "may_still_run", "no").wantText(200, "This didn't happen", "re_7")
+}
+
+func TestMaybeDoneIsNoFailure(t *testing.T) { // [G11]
+	s := newSite(t)
+	s.run("key", "lost", refund("19.40"), api.Unknown)
+	s.run("key", "declined", refund("27.00"), api.Failed)
+	enginetest.EndAsMaybeDone(t, s.store, s.ids["lost"])
+	bob := s.signIn("bob")
+	bob.get("").wantText(200, "!19.40")
+	bob.get("operations?view=failed").wantText(200, "27.00", "!19.40")
+	bob.get("operations?view=maybe_done").wantText(200, "19.40", "!27.00")
+	if counts := bob.get("health").findAll(`class="(maybe_done)"`); len(counts) == 0 {
+		t.Error("Health's chart has no series for it")
+	}
+	bob.get("operations/{lost}").wantText(200, "This may or may not have happened", "didn't respond in time", "!failed")
+
+	s.clock.Advance(10 * time.Minute)
+	bob.get("operations/{lost}/failed").wantText(200, "!a call may still arrive").
+		submit("reason", "ticket 7", "may_still_run", "no").wantText(200, "This didn't happen", "until an outcome")
+}
+
+func TestOperatorConfirmsADeclineAfterARestore(t *testing.T) { // [X6]
+	s := newSite(t)
+	s.run("key", "declined", refund("27.00"), api.Failed)
+	id := must.Value(rules.ParseID(s.ids["declined"]))
+	must.Succeed(t, s.store.Change(t.Context(), id, func(op driver.Operation, _ time.Time) (driver.Change, error) {
+		op.Permits += driver.ManyPermits
+		return driver.Change{Write: true, Next: op}, nil
+	}))
+	s.clock.Advance(10 * time.Minute)
+	bob := s.signIn("bob")
+	bob.get("operations/{declined}").wantText(200, "calls that this store has lost", "It had no effect")
+	bob.get("operations/{declined}/failed").wantText(200, "Ask about the whole order", "!a call may still arrive").
+		submit("reason", "ticket 7", "may_still_run", "no").
+		wantText(200, "This didn't happen", "didn't respond in time", "the provider confirmed no effect: ticket 7")
 }

@@ -3,6 +3,8 @@ package service_test
 import (
 	"testing"
 	"time"
+
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 )
 
 // startTask admits a task with a call permit. It returns the operation's ID, and a function that reports an outcome.
@@ -61,5 +63,19 @@ func TestEventOfAReturnedRefundIsAReversal(t *testing.T) {
 		`{`+intent("x")+`,"outcome":{"status":"failed","reason":"returned"},"caller":{"principal":"bank"}}`)
 	if n := s.reversals.Load(); n != 1 {
 		t.Errorf("%d events are reversals", n)
+	}
+}
+
+func TestMaybeDoneIsItsOwnProblem(t *testing.T) { // [G11]
+	s := newServer(t)
+	id, report := s.startTask("k")
+	report(400, `{"status":"unknown","best_effort":true}`)
+	enginetest.EndAsMaybeDone(t, s.store, id)
+	if r := report(200, `{"status":"needs_reconciliation","best_effort":true}`); r.str("status") != "maybe_done" {
+		t.Errorf("a repeated report gets %s", r.text)
+	}
+	r := s.want(424, rootToken, "POST /v1/operations", bodyFor("key", "k", intent("x")))
+	if r.str("type") != "/problems/maybe-done" || r.str("operation.next_step") != "stop" {
+		t.Errorf("got %s", r.text)
 	}
 }

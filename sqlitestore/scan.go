@@ -25,6 +25,7 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 				Status:    driver.Status(r.int()),
 				Marks:     driver.Marks(r.int()),
 				RecoverAt: r.time(),
+				SettledBy: r.text(),
 			})
 		}, at, id, jsonList(scan.Kinds), jsonList(scan.Tenants), jsonList(scan.Issuers),
 			int64(scan.Limit), int64(driver.BriefDetails))

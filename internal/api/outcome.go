@@ -54,7 +54,9 @@ func (b Outcome) Parse(allowed ...string) (rules.Outcome, error) {
 		out.Record = rules.Record{ID: b.ProviderID, Result: b.ProviderID}
 		return out, nil
 	}
-	return rules.OutcomeWith(rules.OutcomeUnknown, b.message()), nil
+	out := rules.OutcomeWith(rules.OutcomeUnknown, b.message())
+	out.IsBestEffort = b.BestEffort
+	return out, nil
 }
 
 func (b Outcome) validate(allowed []string) error {
@@ -70,6 +72,8 @@ func (b Outcome) validate(allowed []string) error {
 			"and only other outcomes can have a reason"
 	case isTrue(b.Pending) && b.Status != Unknown:
 		problem = "only the status unknown can have pending"
+	case b.BestEffort && b.Status != NeedsReconciliation:
+		problem = "only the status needs_reconciliation can have best_effort"
 	case b.ClaimsNeverStarted() && (b.Status != Failed || b.ProviderID != ""):
 		problem = "only the status failed can have never_started, and then it has no provider_id"
 	case b.TryLater && b.Status != NotSent, b.RetryAfter != 0 && !b.TryLater, b.RetryAfter < 0:

@@ -104,6 +104,7 @@ func (g *Gate) recordTakeover(ctx context.Context, op driver.Operation) {
 func (g *Gate) recordReport(ctx context.Context, op driver.Operation, elapsed time.Duration, err error) {
 	g.emitEvent(ctx, Event{
 		Type: EventReport, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status, Elapsed: elapsed, Err: err,
+		IsMaybeDone: rules.IsMaybeDone(op),
 	})
 	if err == nil && !g.quiet && rules.HasNeverStarted(op) {
 		g.log.WarnContext(ctx, "pawl: an action has failed as never started, because its call window has ended",

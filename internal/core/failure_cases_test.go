@@ -16,7 +16,9 @@ import (
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/admin"
+	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/memstore"
+	"github.com/pawl-go/pawl/timings"
 )
 
 // click is what a web handler does with one click.
@@ -131,7 +133,7 @@ func TestCase_CF6_AKindThatNoProcessHandles(t *testing.T) { // [E6]
 		w.wantErr("Execute", err, pawl.ErrNotConfirmed)
 		w.must(p.Close())
 		p = w.start(pawl.Handle[pawl.Intent](refunds{w.bank}))
-		time.Sleep(10 * time.Minute)
+		time.Sleep(rules.AnnounceStalledAfter(w.store.Identity().Timings) + 2*time.Minute)
 		op, err := p.Status(w.Context(), keyRequest("order-17"))
 		w.wantErr("Status", err, pawl.ErrPending)
 		stalled := func(e pawl.Event) bool { return e.Type == pawl.EventStalled && e.Operation == op.ID }
@@ -243,5 +245,23 @@ func TestCloseSavesOutcomeDespiteBrokenConnections(t *testing.T) {
 		request.Wait()
 		w.config.Passive = true // without recovery
 		w.wantOutcome(w.start(), keyRequest("order-17"), pawl.StatusSucceeded, 1)
+	})
+}
+
+func TestRestartedGateGivesWorkersTimeBeforeItLogsAStall(t *testing.T) { // [E6]
+	scenario(t, func(f *fixture) {
+		w := f.serveTasks(timings.Kind{})
+		w.admit("a", "")
+		time.Sleep(time.Hour)
+		f.start(pawl.Handle[pawl.Intent](refunds{f.bank}))
+		isStall := func(e pawl.Event) bool { return e.Type == pawl.EventStalled }
+		time.Sleep(rules.AnnounceStalledAfter(f.store.Identity().Timings) - time.Minute)
+		if f.hasEvent(isStall) {
+			f.Error("it logs the stall before a worker can have reconnected")
+		}
+		time.Sleep(3 * time.Minute)
+		if !f.hasEvent(isStall) {
+			f.Error("it never logs the stall")
+		}
 	})
 }

@@ -17,11 +17,12 @@ const (
 // while more rows remain. Once per purgeInterval, it also reports operations that no process is recovering.
 func (e *engine) runPurgeLoop() {
 	g := &Gate{engine: e}
+	uptime := wait.Start()
 	sinceStalledCheck := wait.Stopwatch{} // the zero value makes the first check due immediately
 	for e.background.Err() == nil {
 		if sinceStalledCheck.Elapsed() >= purgeInterval {
 			sinceStalledCheck = wait.Start()
-			g.emitStalled(e.background)
+			g.checkStalled(e.background, uptime.Elapsed())
 		}
 		report, err := e.store.Purge(e.background, purgeBatch)
 		if err == nil && report.Held != "" {

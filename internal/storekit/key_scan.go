@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/rules"
 )
 
 // This file collects the results of the scans that read every key, except the middleware's. They also work before the
@@ -155,7 +156,7 @@ func (s *SharedKeys) Add(op driver.Operation) {
 		Key:       op.Use.Name,
 		Principal: op.Caller.Principal,
 		ID:        op.ID.String(),
-		Status:    op.Status.String(),
+		Status:    rules.StatusName(op),
 	})
 }
 

@@ -16,7 +16,7 @@ AND ($5::text[] IS NULL OR r.issuer = ANY ($5::text[]))
 
 -- name: scan_operations
 -- Reads operations in short form, newest first. @scan_filter has the parameters.
-SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
+SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at, CASE r.status WHEN 50 THEN r.settled_by ELSE '' END
   FROM pawl.operations AS r
  WHERE r.created_at > '-infinity' AND (r.created_at, r.id) < (coalesce($1::timestamptz, 'infinity'), $2::uuid) AND @scan_filter
  ORDER BY r.created_at DESC, r.id DESC
@@ -24,7 +24,7 @@ SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
 
 -- name: scan_unsettled
 -- Reads unsettled operations in short form, newest first. @scan_filter has the parameters.
-SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
+SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at, CASE r.status WHEN 50 THEN r.settled_by ELSE '' END
   FROM pawl.operations AS r
  WHERE r.status < 50 AND (r.created_at, r.id) < (coalesce($1::timestamptz, 'infinity'), $2::uuid) AND @scan_filter
  ORDER BY r.created_at DESC, r.id DESC
@@ -32,7 +32,7 @@ SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
 
 -- name: scan_marked
 -- Reads marked operations in short form, newest first. @scan_filter has the parameters.
-SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
+SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at, CASE r.status WHEN 50 THEN r.settled_by ELSE '' END
   FROM pawl.operations AS r
  WHERE r.marks > 0 AND (r.created_at, r.id) < (coalesce($1::timestamptz, 'infinity'), $2::uuid) AND @scan_filter
  ORDER BY r.created_at DESC, r.id DESC
@@ -40,7 +40,7 @@ SELECT r.created_at, @summary, 0, r.status, r.marks, r.recover_at
 
 -- name: scan_grants
 -- Reads grants in short form, newest first. @scan_filter has the parameters.
-SELECT r.issued_at, @summary, (SELECT 1 FROM pawl.operations AS o WHERE o.id = r.id), 0, 0, NULL::timestamptz
+SELECT r.issued_at, @summary, (SELECT 1 FROM pawl.operations AS o WHERE o.id = r.id), 0, 0, NULL::timestamptz, ''
   FROM pawl.grants AS r
  WHERE r.issued_at > '-infinity' AND (r.issued_at, r.id) < (coalesce($1::timestamptz, 'infinity'), $2::uuid) AND @scan_filter
  ORDER BY r.issued_at DESC, r.id DESC

@@ -34,6 +34,9 @@ func (c Config) ServerOnlyWarning(name string) string {
 	if kind.PauseAfter != 0 {
 		keys = append(keys, "pause_after")
 	}
+	if kind.BestEffort {
+		keys = append(keys, "best_effort")
+	}
 	if kind.Provider != (Provider{}) {
 		keys = append(keys, "provider")
 	}

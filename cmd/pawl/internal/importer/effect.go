@@ -35,13 +35,13 @@ func newEffect(r *row, known driver.Known, d rules.ImportDecision) effect {
 	}
 	name, inStore := r.Use.Name, "unused"
 	if stored != nil {
-		name, inStore = cmp.Or(name, stored.Use.Name), stored.Status.String()
+		name, inStore = cmp.Or(name, stored.Use.Name), rules.StatusName(*stored)
 		e.wasInStore = !rules.IsImported(*stored)
 	}
 	if d.Problem != "" {
 		e.disagreement = &Disagreement{
 			Line: r.line, ID: r.ID.String(), Name: name, Problem: d.Problem,
-			InFile: r.Status.String(), InStore: inStore, Differs: d.Differs,
+			InFile: r.StatusName(), InStore: inStore, Differs: d.Differs,
 		}
 	}
 	if d.Problem == rules.OtherAction {
