@@ -18,6 +18,7 @@ import (
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
+	"github.com/pawl-go/pawl/internal/testkit/pgtest"
 )
 
 func kindsOfLanguageTests() map[string]kindConfig {
@@ -44,6 +45,7 @@ func (r *harness) languageTests() map[string]func(*testing.T) {
 		"types":              r.testTypes,
 		"the manual":         r.testReferenceExamples,
 		"gevent":             r.testGevent,
+		"a pg-boss job":      r.testPgBossJob,
 		"a job queue":        r.testJobQueue,
 	}
 }
@@ -178,5 +180,28 @@ func (r *harness) testJobQueue(t *testing.T) {
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "tasks.py"), []byte(task), 0o600))
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "gunicorn_hook.py"), []byte(hook), 0o600))
 	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
-	r.run(t, r.clientProjectDir, []string{"PATH=" + dir, "PYTHONPATH=" + dir}, r.pinnedPython, "queue_test.py")
+	env := []string{"PATH=" + dir, "PYTHONPATH=" + dir, "KINDS_FILE=" + writeReceiptKind(t, dir)}
+	r.run(t, r.clientProjectDir, env, r.pinnedPython, "queue_test.py")
+}
+
+// writeReceiptKind saves the queue guide's configuration in dir, and returns its path.
+func writeReceiptKind(t *testing.T, dir string) string {
+	path := filepath.Join(dir, "kinds.yaml")
+	must.Succeed(t, os.WriteFile(path, []byte(manualBlock(t, "guides/queues.md", "best_effort: true")), 0o600))
+	return path
+}
+
+// testPgBossJob runs the manual's TypeScript job on pg-boss, against a temporary server.
+func (r *harness) testPgBossJob(t *testing.T) {
+	project := r.newProject(t)
+	r.linkModules(t, project, "pg-boss")
+	dir := filepath.Join(project, "pgboss")
+	job := manualBlock(t, "guides/queues.md", "workOnRefunds")
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "job.ts"), []byte(job), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type": "module"}`), 0o600))
+	must.Succeed(t, os.Symlink(r.binary, filepath.Join(dir, "pawl")))
+	r.run(t, dir, nil, filepath.Join(r.nodeModules, ".bin/tsc"), "--strict", "--module", "nodenext", "--skipLibCheck",
+		"--typeRoots", filepath.Join(r.nodeModules, "@types"), "--types", "node", "job.ts", "run.ts")
+	env := []string{"PATH=" + dir, "DSN=" + pgtest.NewDatabase(t), "KINDS_FILE=" + writeReceiptKind(t, dir)}
+	r.run(t, dir, env, r.node, "run.js")
 }

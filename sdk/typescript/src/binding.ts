@@ -11,5 +11,6 @@ export interface Binding {
   /** Replaces the client's settings and the environment, from its next session on. */
   address?: Address;
   hasWorker(): boolean;
+  isBestEffort(kind: string): boolean;
   actions: Map<string, Action<Details, unknown>>;
 }

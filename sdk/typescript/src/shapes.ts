@@ -7,7 +7,16 @@ import { isRecord } from "./json.js";
 export type Shape = (body: Record<string, unknown>) => boolean;
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
-const statuses = ["admitted", "unknown", "needs_reconciliation", "conflict", "failed", "succeeded", "revoked"];
+const statuses = [
+  "admitted",
+  "unknown",
+  "needs_reconciliation",
+  "conflict",
+  "failed",
+  "maybe_done",
+  "succeeded",
+  "revoked",
+];
 
 function isUuid(value: unknown): boolean {
   return typeof value === "string" && uuid.test(value);

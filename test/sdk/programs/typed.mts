@@ -67,3 +67,9 @@ export function run<V>(action: Action<object, V>): Promise<Result<V>> {
 // @ts-expect-error: check is required
 await payout.once("a", { order: "17" }, { user: "shop" });
 export const checked: "done" = (await payout.once("a", { order: "17" }, { check: true })).status;
+
+// Only a best-effort action has the status maybe_done.
+const email = pawl.action("e", { details, bestEffort: true, perform: () => "m_1", outcome: (id) => new Done(id) });
+export const isLost = (await email.once("a", {}, { check: false })).status === "maybe_done";
+// @ts-expect-error: a payout can't have that status
+export const isLostPayout = (await payout.once("a", { order: "17" }, { check: false })).status === "maybe_done";

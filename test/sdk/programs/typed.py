@@ -49,3 +49,10 @@ payout = pawl.action("c", outcome=outcome)(lambda call: {"id": "po_1"}).once("a"
 if payout.status == "done":
     print(payout.value.upper())
     print(payout.value["id"])  # type: ignore[index]
+
+# Only a best-effort action has the status maybe_done.
+email = pawl.action("d", outcome=outcome, best_effort=True)(lambda call: {"id": "m_1"}).once("a", {}, check=False)
+if email.status == "done":
+    print(email.value.upper())
+print(email.status == "maybe_done")
+print(refund.once("a", {"order": "17"}, check=False).status == "maybe_done")  # type: ignore[comparison-overlap]
