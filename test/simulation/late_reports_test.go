@@ -74,7 +74,8 @@ func (w *simulation) checkLateReport(o *order, before *driver.Operation, matches
 	hasText := slices.ContainsFunc(w.readLog(o), func(e driver.Entry) bool {
 		return strings.Contains(e.Reason, providerText)
 	})
-	corrected := matches && before.Status == driver.Failed && op.Status == driver.Succeeded && op.Marks != 0
+	corrected := matches && before.Status == driver.Failed && op.Status == driver.Succeeded &&
+		(op.Marks != 0 || isMaybeDone(before))
 	switch {
 	case op.Status != before.Status && !corrected: // [M2, M10]
 		w.violatef(o, "a late report changes the status from %v to %v", before.Status, op.Status)

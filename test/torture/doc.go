@@ -29,7 +29,7 @@
 //
 // The provider declines some calls, loses calls and responses, and performs some calls late. For two thirds of the
 // orders, it doesn't deduplicate by idempotency key, so a second call creates a second credit. Half of those orders
-// have a handler without Find, both in the library and in the client.
+// have a handler without Find, both in the library and in the client. Some of their keys are best effort.
 //
 // Each setup has its own network, mount, and process namespaces, and keeps its volumes in memory. The kernel removes
 // all of them however the test ends, and the machine's clock and disks aren't affected.

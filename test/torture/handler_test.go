@@ -30,6 +30,9 @@ func (t orderSpec) intent() pawl.Intent {
 	return c
 }
 
+// lossyPauseAfter is high, because the verdict doesn't expect a circuit breaker to hold an order.
+const lossyPauseAfter = 1000
+
 // bankHandler is the handler of one kind.
 type bankHandler struct {
 	kind string
@@ -44,6 +47,9 @@ func (h bankHandler) Timings() timings.Kind {
 		k.Provider = timings.Provider{
 			AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Second,
 		}
+	}
+	if h.kind == lossyKind {
+		k.BestEffort, k.PauseAfter = true, lossyPauseAfter
 	}
 	return k
 }

@@ -83,10 +83,11 @@ kinds:
   %[7]s: {call_timeout: %[5]v}
   %[9]s: {call_timeout: %[5]v}
   %[12]s: {call_timeout: %[5]v}
+  %[13]s: {call_timeout: %[5]v, best_effort: true, pause_after: %[14]d}
   %[8]s: {call_timeout: %[5]v, provider: {atomic_keys: true, same_parameters: true, keeps_keys_for: 24h, clock_difference: 1s}}
 `, strings.Replace(store, ":"+password, "", 1), address, sha256.Sum256([]byte(bearerToken)),
 		approvalKind, servedCallTimeout, noDedupKind, noFindKind, dedupKind, quotaKind, autoAmount, r.quota.limit,
-		limitedKind),
+		limitedKind, lossyKind, lossyPauseAfter),
 		0o600))
 	r.client = r.add(clientName, &job{Store: "http://" + address}, filepath.Join(programs, "instance"))
 	server := r.add(serveName, nil, filepath.Join(programs, "pawl"), "serve", "--config", config)

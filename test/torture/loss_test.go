@@ -18,7 +18,10 @@ import (
 	"time"
 
 	"github.com/pawl-go/pawl"
+	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/testkit/enginetest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/needtest"
 	"github.com/pawl-go/pawl/internal/testkit/pgtest"
@@ -50,16 +53,18 @@ func (refund) Kind() string { return "refund" }
 type lossDrill struct {
 	*testing.T
 	binary, dir string
+	store       string // its URL
 	servers     []*servetest.Server
 	clients     []*client.Client
 	orders      atomic.Int64 // the latest order
+	isLimited   atomic.Bool  // whether the provider's rate limit rejects some orders
 
 	mu       sync.Mutex
 	payments map[int64][]string // the provider's records: the operation IDs of each order's payments
 }
 
 func newLossDrill(t *testing.T, binary, store string, servers int) *lossDrill {
-	d := &lossDrill{T: t, binary: binary, dir: t.TempDir(), payments: map[int64][]string{}}
+	d := &lossDrill{T: t, binary: binary, dir: t.TempDir(), store: store, payments: map[int64][]string{}}
 	d.write("token", drillToken)
 	d.write("password", password)
 	d.write("pawl.yaml", "store: "+strings.Replace(store, ":"+password+"@", "@", 1)+drillConfig)
@@ -108,22 +113,37 @@ func (d *lossDrill) startServer(i int) {
 	d.clients[i] = c
 }
 
-// deliver submits an order through a server, and pays it if Pawl allows that.
+// deliver submits the first revision of an order through a server, and pays it if Pawl allows that.
 func (d *lossDrill) deliver(ctx context.Context, server int, principal string, order int64) error {
+	_, err := d.deliverRevision(ctx, server, principal, order, 1)
+	return err
+}
+
+// deliverRevision is deliver for any revision. The provider declines the first revision of every tenth order, and its
+// rate limit can reject as many others.
+func (d *lossDrill) deliverRevision(
+	ctx context.Context, server int, principal string, order int64, revision int,
+) (pawl.Operation, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	request := pawl.Request{
-		Under: pawl.Key(fmt.Sprint("refund-", order)), Caller: pawl.Caller{Principal: principal}, Intent: refund{order},
+		Under: pawl.Key(fmt.Sprint("refund-", order)), Revision: revision,
+		Caller: pawl.Caller{Principal: principal}, Intent: refund{order},
 	}
-	_, err := client.ExecuteFunc(ctx, d.clients[server%len(d.clients)], request, func(
+	return client.ExecuteFunc(ctx, d.clients[server%len(d.clients)], request, func(
 		_ context.Context, call pawl.Call[refund],
 	) (pawl.Outcome, error) {
+		switch {
+		case order%10 == 3 && revision == 1:
+			return pawl.Failed("card_declined"), nil
+		case order%10 == 7 && d.isLimited.Load():
+			return pawl.TryLater("rate limit", time.Second), nil
+		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.payments[order] = append(d.payments[order], call.OperationID)
 		return pawl.Succeeded("paid"), nil
 	})
-	return err
 }
 
 // startLoad delivers new orders, and recent ones again through another server, until stop is called.
@@ -212,6 +232,48 @@ func (d *lossDrill) importList(list string) {
 	}
 }
 
+// finishOrders takes the repair's last step for each unpaid order from first on. An operator confirms what is in doubt,
+// and the application moves on to the next revision.
+func (d *lossDrill) finishOrders(first int64) {
+	store := enginetest.Open(d, d.store)
+	defer store.Close()
+	confirmation := admin.Resolution{NoEffect: true, By: "olga", Reason: "the provider has nothing for the order"}
+	confirmed := 0
+	await(d, "each order is paid", func() error {
+		var problems []error
+		for order := first; order <= d.orders.Load(); order++ {
+			if d.isPaid(order) {
+				continue
+			}
+			op, err := d.deliverRevision(d.Context(), int(order), "alice", order, 1)
+			if op.NextStep == pawl.StepCorrect {
+				op, err = d.deliverRevision(d.Context(), int(order), "alice", order, 2)
+			}
+			problems = append(problems, err)
+			id, idErr := rules.ParseID(op.ID)
+			if err == nil || idErr != nil || op.NewIDSafe {
+				continue
+			}
+			problems = append(problems, store.Change(d.Context(), id, rules.SkipQuietPeriod))
+			if stored, _, _ := admin.History(d.Context(), store, op.ID); stored.MayHaveBeenCalled && !d.isPaid(order) {
+				_, err = admin.Resolve(d.Context(), store, op.ID, confirmation)
+				problems = append(problems, err)
+				confirmed++
+			}
+		}
+		return errors.Join(problems...)
+	})
+	if confirmed == 0 {
+		d.Error("no order needed a confirmation, so the failover has hit no held action")
+	}
+}
+
+func (d *lossDrill) isPaid(order int64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.payments[order]) > 0
+}
+
 // redeliver delivers each order from first on again, as principal, and checks that none has been paid twice.
 func (d *lossDrill) redeliver(first int64, principal string) {
 	var callers sync.WaitGroup
@@ -242,6 +304,7 @@ type lossPlan struct {
 // survive runs a lossy failover and its repair under load.
 func (d *lossDrill) survive(p lossPlan) {
 	first, last := d.orders.Load()+1, len(d.servers)-1
+	d.isLimited.Store(true)
 	stopLoad := d.startLoad()
 	d.awaitPayments(drillCallers)
 	p.startLagging()
@@ -261,6 +324,8 @@ func (d *lossDrill) survive(p lossPlan) {
 	if p.killsServer {
 		d.startServer(last)
 	}
+	d.isLimited.Store(false)
+	d.finishOrders(first)
 	d.redeliver(first, "alice")
 	if !p.killsServer { // otherwise, nothing has the names of the dead server's keys
 		d.redeliver(first, "bob")
@@ -268,7 +333,7 @@ func (d *lossDrill) survive(p lossPlan) {
 	d.Logf("%d orders are paid", d.paidOrders())
 }
 
-func TestLossyFailoversPayNothingTwice(t *testing.T) { // [A22, A23]
+func TestLossyFailoversPayNothingTwice(t *testing.T) { // [A22, A23, X6]
 	needtest.SecondTier(t, needtest.Slow)
 	binary := releasedtest.BuildCurrent(t)
 	rounds := 2

@@ -43,6 +43,7 @@ const (
 	dedupKind   = "credit.kept"      // The bank deduplicates by idempotency key, and the handler declares that.
 	noDedupKind = "credit.forgotten" // The bank performs each call.
 	noFindKind  = "credit.blind"     // The same, and the handler has no Find.
+	lossyKind   = "credit.lossy"     // The same as noFindKind, for keys that are best effort.
 	limitedKind = "credit.limited"   // The same as noDedupKind. Its rate limit would hold up any other orders.
 	ledgerKind  = "credit.ledger"    // ExecuteTx inserts a row in the store's own database.
 )
@@ -68,7 +69,7 @@ const (
 	absent     state = "absent"
 	granted    state = "granted"
 	open       state = "open"
-	escalated  state = "waiting" // for manual reconciliation
+	escalated  state = "waiting" // for manual reconciliation; or it is maybe done, which an outcome can replace too
 	succeeded  state = "succeeded"
 	failed     state = "failed"
 	revoked    state = "revoked"
@@ -135,6 +136,9 @@ func newOrder(seed, number uint64) *order {
 		o.Key, o.Kind, o.steps = false, approvalKind, approvalSteps(rng)
 	} else if o.Kind != ledgerKind && percent(2) {
 		o.Key, o.Kind, o.steps = false, quotaKind, quotaSteps(rng)
+	}
+	if o.Kind == noFindKind && o.Key && number%2 == 0 {
+		o.Kind = lossyKind
 	}
 	if number%2000 == 100 && !o.needsApproval() { // A gate then sends only one such order a second.
 		o.Kind, o.bank = limitedKind, limitsRate

@@ -186,6 +186,9 @@ func (r *run) audit(o *order) {
 			r.callThrottled(o, readStore, oldestAge)
 		}
 		if s := a.State; s != open && (s != granted || !o.needsApproval() || o.age() > retention) {
+			if a.Record != nil && rules.IsMaybeDone(a.Record.Row) {
+				r.count("operations that ended as maybe done", 1)
+			}
 			r.confirmIfLost(o, a)
 			return
 		}
