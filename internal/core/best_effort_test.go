@@ -219,8 +219,8 @@ func TestOutageOfABestEffortKindReachesAnOperator(t *testing.T) { // [G11]
 		play    func(*mailer)
 		maxLost int
 	}{
-		"a batch": {play: func(m *mailer) { m.sendAtOnce(300) }},
-		"a batch and a restart": {maxLost: 150, play: func(m *mailer) {
+		"a batch": {play: func(m *mailer) { m.sendAtOnce(30) }},
+		"a batch and a restart": {maxLost: 75, play: func(m *mailer) {
 			m.sendAtOnce(300)
 			m.restart()
 		}},

@@ -18,7 +18,7 @@ func confirmAt(op driver.Operation, now time.Time) (driver.Change, error) {
 
 // importLater imports l an hour after importTime. log is the operation's.
 func importLater(op driver.Operation, log []driver.Entry, l Listed) ImportDecision {
-	l.Log = log
+	l.Log = append(l.Log, log...)
 	return Import(&driver.Identity{}, driver.Known{Operation: &op, Now: importTime.Add(time.Hour)}, l, "operator")
 }
 
@@ -106,14 +106,24 @@ func TestOnlyALaterImportClearsAConfirmation(t *testing.T) { // [U5, X6]
 	}
 }
 
-func TestInterruptedImportStillDoubtsALaterDecline(t *testing.T) { // [U5, X4]
+func TestRepetitionDoubtsWhatItsFirstImportHasntReached(t *testing.T) { // [U5, X4]
 	l := exportedAs(driver.Unknown)
-	own := driver.Operation{
-		Use: l.Use, Intent: l.Intent, Caller: l.Caller,
-		Status: driver.Failed, Permits: 1, LeaseUntil: importTime.Add(time.Minute), SettledAt: importTime,
+	l.FirstImportedAt = importTime
+	escalated := driver.Operation{
+		Use: l.Use, Intent: l.Intent, Caller: l.Caller, Status: driver.NeedsReconciliation,
+		Permits: driver.ManyPermits, LeaseUntil: importTime.Add(time.Minute),
 	}
-	if d := importLater(own, nil, repeated(l)); !d.Write || NewIDSafe(d.Next) {
+	confirmed := must.Value(confirmAt(escalated, importTime.Add(30*time.Minute)))
+	if d := importLater(confirmed.Next, confirmed.Entries, l); !d.Write || NewIDSafe(d.Next) {
 		t.Errorf("got %+v", d)
+	}
+}
+
+func TestPendingReportPostponesTheConfirmationOfAnImportedDecline(t *testing.T) { // [X6]
+	op, now := importInto(nil, exportedDecline(false)).Next, importTime.Add(time.Hour)
+	op = Observe(op, Observation{Outcome: Pending("re_9", "")}, true, now).Next
+	if _, err := confirmAt(op, now.Add(time.Minute)); err == nil {
+		t.Errorf("it is accepted for %+v", op)
 	}
 }
 

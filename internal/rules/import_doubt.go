@@ -23,24 +23,26 @@ func (c *changeBuilder) doubtEnding(l Listed, stored driver.Operation) {
 	}
 }
 
-// postponeConfirmation restarts the quiet period, because the other side's attempt may have only just ended. stored is
-// the operation before the import.
-func (c *changeBuilder) postponeConfirmation(l Listed, stored driver.Operation) {
-	isNews := c.write || !l.isRepeatedFor(stored) && !l.sharesOutcome(stored)
-	if isNews && AwaitsConfirmation(c.next) {
+// postponeConfirmation restarts the quiet period, because the other side's attempt may have only just ended. That is a
+// write, so the log then shows that this file has reached the operation.
+func (c *changeBuilder) postponeConfirmation(l Listed) {
+	if AwaitsConfirmation(c.next) && (c.write || !l.isRepeated()) {
 		c.restartQuietPeriod()
 	}
 }
 
-// isRepeatedFor reports whether the quiet period of op has started since the first import of l's file [U5].
-func (l Listed) isRepeatedFor(op driver.Operation) bool {
-	return !l.FirstImportedAt.IsZero() && !op.LeaseUntil.Before(l.FirstImportedAt) && !l.IsLost
+// isRepeated reports whether an import has changed the operation since the first import of l's file [U5]. The file
+// alone doesn't show that, because that import can have been interrupted, or have had other kinds.
+func (l Listed) isRepeated() bool {
+	return !l.FirstImportedAt.IsZero() && !l.IsLost && slices.ContainsFunc(l.Log, func(e driver.Entry) bool {
+		return e.Type == EntryImport && !e.At.Before(l.FirstImportedAt)
+	})
 }
 
-// precedesConfirmation reports whether an operator has confirmed op since the first import of l's file. The
-// confirmation then covers the listed calls, but it can't outweigh a success.
+// precedesConfirmation reports whether an operator has confirmed op since l was first imported. The confirmation then
+// covers the listed calls, but it can't outweigh a success.
 func (l Listed) precedesConfirmation(op driver.Operation) bool {
-	return l.isRepeatedFor(op) && l.Status != driver.Succeeded && wasDeclined(op) && l.logHas(EntryResolution)
+	return l.isRepeated() && l.Status != driver.Succeeded && wasDeclined(op) && l.logHas(EntryResolution)
 }
 
 // followsAnotherImport reports whether an import has changed the operation before.

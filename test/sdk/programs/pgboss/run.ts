@@ -25,7 +25,7 @@ async function isQueueEmpty(): Promise<boolean> {
   return jobs.every((job) => job.state === "completed");
 }
 
-const send = (order: string) => boss.send("refunds", { order, amount: "25.00", revision: 1 });
+const send = (order: string) => boss.send("refunds", { order, amount: "25.00" });
 for (const order of ["paid", "stolen", "poor", "unwanted", "lost"]) await send(order);
 await workUntil(async () => (await refund.status("refund-lost"))?.reason === "needs_reconciliation");
 await server.resolve("refund-lost", { succeeded: false, noEffect: true });

@@ -6,10 +6,12 @@ import { z } from "zod";
 export const pawl = new Pawl();
 export const calls: string[] = [];
 export const refunded: string[] = [];
+let checksOfUnwanted = 0;
 
 export const orders = {
   markRefunded: async (order: string, _id: string) => refunded.push(order),
-  stillNeedsRefund: async (order: string) => order !== "unwanted",
+  // The order "unwanted" is canceled while its job waits after the decline.
+  stillNeedsRefund: async (order: string) => order !== "unwanted" || checksOfUnwanted++ === 0,
 };
 
 export const refund = pawl.action("refund.create", {
