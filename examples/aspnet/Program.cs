@@ -2,6 +2,7 @@
 // how to generate PawlClient.cs and run this example.
 
 using System.Diagnostics;
+using System.Globalization;
 using Pawl;
 using PawlTask = Pawl.Task;
 using Task = System.Threading.Tasks.Task;
@@ -97,7 +98,12 @@ static async Task<TaskOutcome?> ReadCall(HttpResponseMessage response)
         if (status == 429)
         {
             unsent.Try_later = true;
-            unsent.Retry_after_ms = (long?)response.Headers.RetryAfter?.Delta?.TotalMilliseconds;
+            // Headers.RetryAfter would ignore a delay with a fraction, such as 2.0.
+            response.Headers.NonValidated.TryGetValues("Retry-After", out var delay);
+            if (double.TryParse(delay.ToString(), CultureInfo.InvariantCulture, out var seconds) && seconds > 0)
+            {
+                unsent.Retry_after_ms = (long)(Math.Min(seconds, 3600) * 1000);
+            }
         }
         return unsent;
     }

@@ -127,6 +127,7 @@ func TestRetryAfterParsesSecondsAndDates(t *testing.T) {
 		in := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(http.TimeFormat) }
 		for value, want := range map[string]time.Duration{
 			"": 0, "soon": 0, "-5": 0, "120": 2 * time.Minute, "86400": time.Hour, "99999999999999999999": time.Hour,
+			"2.0": 2 * time.Second, "0.5": 500 * time.Millisecond, "NaN": 0, "1e3": 0, "2.": 0,
 			in(time.Minute): time.Minute, in(-time.Minute): 0, in(48 * time.Hour): time.Hour,
 		} {
 			if got := RetryAfter(http.Header{"Retry-After": {value}}); got != want {

@@ -34,6 +34,11 @@ func dyingServer(t *testing.T, requests *atomic.Int32) string {
 // resettingServer is like dyingServer, for HTTP/2 without TLS. It resets the second stream with PROTOCOL_ERROR, which
 // net/http's server can't be made to do.
 func resettingServer(t *testing.T, requests *atomic.Int32) string {
+	return frameServer(t, requests, false)
+}
+
+// frameServer starts a server that runs serveFrames, and returns its URL.
+func frameServer(t *testing.T, requests *atomic.Int32, retires bool) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -50,16 +55,18 @@ func resettingServer(t *testing.T, requests *atomic.Int32) string {
 				return
 			}
 			context.AfterFunc(t.Context(), func() { _ = conn.Close() })
-			all.Go(func() { serveFrames(conn, requests) })
+			all.Go(func() { serveFrames(conn, requests, retires) })
 		}
 	})
 	return "http://" + listener.Addr().String()
 }
 
-// serveFrames is a minimal HTTP/2 server. Its constants are from RFC 9113 and RFC 7541.
-func serveFrames(conn net.Conn, requests *atomic.Int32) {
+// serveFrames is a minimal HTTP/2 server. Its constants are from RFC 9113 and RFC 7541. It resets the second stream,
+// or if retires is set, declares it unprocessed with GOAWAY.
+func serveFrames(conn net.Conn, requests *atomic.Int32, retires bool) {
 	const (
 		headers, reset, settings = 1, 3, 4
+		goAway                   = 7
 		endStream, endHeaders    = 1, 4
 		protocolError, status200 = 1, 0x88
 	)
@@ -77,10 +84,13 @@ func serveFrames(conn net.Conn, requests *atomic.Int32) {
 		_, _ = in.Discard(int(head[1])<<8 | int(head[2]))
 		switch {
 		case head[3] != headers:
-		case requests.Add(1) == 2:
-			write(reset, 0, head[8], 0, 0, 0, protocolError)
-		default:
+		case requests.Add(1) != 2:
 			write(headers, endStream|endHeaders, head[8], status200)
+		case retires:
+			lastProcessed := head[8] - 2
+			write(goAway, 0, 0, 0, 0, 0, lastProcessed, 0, 0, 0, 0)
+		default:
+			write(reset, 0, head[8], 0, 0, 0, protocolError)
 		}
 	}
 }
@@ -142,6 +152,24 @@ func TestOnceNeverResendsRequest(t *testing.T) { // [B5]
 	}
 }
 
+func TestOnceResendsRequestThatHTTP2DeclaresUnprocessed(t *testing.T) { // [B5]
+	var requests atomic.Int32
+	base := &http.Transport{Protocols: &http.Protocols{}}
+	base.Protocols.SetUnencryptedHTTP2(true)
+	defer base.CloseIdleConnections()
+	url, client := frameServer(t, &requests, true), &http.Client{Transport: newOnce(base)}
+	for range 2 {
+		response, err := client.Post(url, "text/plain", strings.NewReader("book"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+	}
+	if n := requests.Load(); n != 3 {
+		t.Errorf("the server received %d requests, want two and the unprocessed one", n)
+	}
+}
+
 // Clearing GetBody, the usual advice, isn't enough. This also proves that the test servers trigger net/http's retries.
 func TestNaiveTransportsResendRequest(t *testing.T) {
 	withRequestEdit := func(change func(*http.Request)) func(http.RoundTripper) http.RoundTripper {
@@ -157,10 +185,10 @@ func TestNaiveTransportsResendRequest(t *testing.T) {
 	if n, _ := countArrivals(t, noGetBody, false, "Idempotency-Key", ""); n != 2 {
 		t.Errorf("without GetBody, the request arrived %d times over HTTP/1", n)
 	}
-	// Without GetBody, net/http doesn't retry after PROTOCOL_ERROR.
-	noKey := withRequestEdit(func(r *http.Request) { r.GetBody, r.Header = nil, http.Header{} })
-	if n, _ := countArrivals(t, noKey, true, "Idempotency-Key", ""); n != 1 {
-		t.Errorf("without GetBody and the key, the request arrived %d times over HTTP/2", n)
+	// Once relies on this: net/http doesn't retry after PROTOCOL_ERROR.
+	unchanged := withRequestEdit(func(*http.Request) {})
+	if n, _ := countArrivals(t, unchanged, true, "Idempotency-Key", "book"); n != 1 {
+		t.Errorf("the request arrived %d times over HTTP/2", n)
 	}
 }
 

@@ -69,8 +69,8 @@ func (c Client) send(ctx context.Context, method, key string, body []byte) (r Re
 	case http.StatusUnauthorized:
 		return r, ErrUnauthorized
 	case http.StatusTooManyRequests:
-		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After")) // zero if it is missing
-		return r, RateLimitError{RetryAfter: time.Duration(seconds) * time.Second}
+		seconds, _ := strconv.ParseFloat(response.Header.Get("Retry-After"), 64) // zero if it is missing
+		return r, RateLimitError{RetryAfter: time.Duration(seconds * float64(time.Second))}
 	case http.StatusNotFound:
 		return r, ErrNotFound
 	}
