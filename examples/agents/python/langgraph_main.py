@@ -35,7 +35,8 @@ def main(thread: str, user: str | None = None) -> None:
         messages = [RemoveMessage(REMOVE_ALL_MESSAGES), HumanMessage("Credit 250.00 to A-1187.")]
         result = graph.invoke({"messages": messages, "user": user}, config)  # type: ignore[call-overload]
     else:
-        result = graph.invoke(Command(resume=True), config)
+        waiting = graph.get_state(config).interrupts
+        result = graph.invoke(Command(resume={pause.id: True for pause in waiting}), config)
     if "__interrupt__" in result:
         paused.write_bytes(pickle.dumps((saver.storage[thread], saver.writes, saver.blobs)))
         for pause in result["__interrupt__"]:
