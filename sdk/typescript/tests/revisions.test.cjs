@@ -40,7 +40,10 @@ test("check is required, and returns only a success", async (t) => {
   assert.ok(ended instanceof Ended);
   const { nextStep, declineCode, providerId } = ended.result;
   assert.deepEqual([nextStep, declineCode, providerId], ["correct", "no_funds", "re_0"]);
-  assert.doesNotMatch(inspect(ended), /no_funds/);
+  const replayed = JSON.parse(JSON.stringify(ended)).result; // as a workflow engine saves it
+  assert.deepEqual([replayed.nextStep, replayed.declineCode, replayed.text], ["correct", "no_funds", undefined]);
+  assert.ok(ended.result.text.includes("no_funds"));
+  assert.ok(!inspect(ended).includes(ended.result.text));
   await assert.rejects(once("c", "down", { check }), Unavailable);
   const { result } = await once("d", "slow", { check }).catch((error) => error);
   assert.deepEqual([result.nextStep, result.pending, result.providerId], ["retry", true, "re_2"]);
