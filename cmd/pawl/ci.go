@@ -13,9 +13,14 @@ import (
 
 // A CI job often gets a new disk. A SQLite store on that disk is empty in each job, and so protects nothing.
 
+// isInCI reports whether a CI service has set its variable. Most set CI=true. CI=false overrides every service.
 func isInCI() bool {
-	inCI, _ := strconv.ParseBool(os.Getenv("CI")) // any other value is false
-	return inCI
+	if inCI, err := strconv.ParseBool(os.Getenv("CI")); err == nil {
+		return inCI
+	}
+	return os.Getenv("CI") == "woodpecker" ||
+		os.Getenv("TF_BUILD") == "True" || // Azure Pipelines
+		os.Getenv("CODEBUILD_CI") == "true" // AWS CodeBuild
 }
 
 // rejectNewStoreInCI returns ErrMisconfigured if a CI job is about to create a SQLite store.
@@ -24,7 +29,7 @@ func rejectNewStoreInCI(ctx context.Context, store storeurl.Address) error {
 		return nil
 	}
 	return driver.Errorf(driver.ErrMisconfigured,
-		"CI is set, so Pawl creates no SQLite store: a new runner would start without it, and run everything again; "+
+		"this is a CI job, so Pawl creates no SQLite store: a new runner would start without it, and run everything again; "+
 			"use a server, or a PostgreSQL or MongoDB store, that all jobs share; "+
 			"only for a test, or once on a disk that lasts, set CI=false for this one command")
 }
