@@ -116,6 +116,7 @@ var mutants = []mutant{
 
 	{"approvals: a key passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsNone &&", "a guarded kind"},
 	{"approvals: a signed grant passes the guard", "&& guarded &&", "&& guarded && op.Terms != driver.TermsSigned &&", "a guarded kind"},
+	{"approvals: ignores a process's rule", "guarded || op.Guarded", "guarded || false", "a guarded admission"},
 	{"approvals: any grant passes the guard", "return known.Request != nil &&", "return known.Request == nil ||", "a guarded kind"},
 	{"approvals: a request counts as approved", "&& known.Request.ApprovedAt.Equal(known.Grant.IssuedAt)", "", "a guarded kind"},
 	{"approvals: issues a guarded kind", "||\n\t\tslices.Contains(s.guarded, i.Intent.Kind)", "", "a guarded kind"},

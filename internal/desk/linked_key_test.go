@@ -61,14 +61,16 @@ func (l *linkedKey) enableRule(free bool) *approvals.Desk {
 	return must.Value(approvals.New(l.t.Context(), l.gate, approvals.Rule{Kind: "refund", Free: free}))
 }
 
-// timeOutUnderKey runs the action under the key, and leaves its outcome unknown.
+// timeOutUnderKey runs the action under the key in a process without the rule, and leaves its outcome unknown.
 func (l *linkedKey) timeOutUnderKey() {
 	must.Succeed(l.t, approvals.Release(l.t.Context(), l.Store, "refund"))
 	keyed := pawl.Request{Under: pawl.Key(l.request.ID), Caller: l.request.For, Intent: l.request.Intent}
 	timeOut := func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) {
 		return pawl.Outcome{}, errors.New("timeout")
 	}
-	if op, err := pawl.ExecuteFunc(l.t.Context(), l.gate, keyed, timeOut); op.Status != pawl.StatusUnknown {
+	other := must.Value(pawl.New(l.t.Context(), l, &pawl.Config{Passive: true}))
+	defer other.Close()
+	if op, err := pawl.ExecuteFunc(l.t.Context(), other, keyed, timeOut); op.Status != pawl.StatusUnknown {
 		l.t.Fatalf("the key's operation is %v: %v", op.Status, err)
 	}
 }

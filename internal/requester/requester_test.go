@@ -250,7 +250,9 @@ func TestFailedKeyEndsTheWaitForItsRequest(t *testing.T) { // [Q19]
 		key := pawl.Request{Under: pawl.Key(f.request.ID), Caller: f.request.For, Intent: f.request.Intent}
 		f.ask()
 		must.Succeed(f, approvals.Release(f.Context(), f.gate.Store(), "refund.create"))
-		keyed, _ := pawl.ExecuteFunc(f.Context(), f.gate, key,
+		withoutRule := must.Value(pawl.New(f.Context(), f.gate.Store(), &pawl.Config{Passive: true}))
+		defer withoutRule.Close()
+		keyed, _ := pawl.ExecuteFunc(f.Context(), withoutRule, key,
 			func(context.Context, pawl.Call[refund]) (pawl.Outcome, error) { return pawl.Pending(""), nil })
 		time.AfterFunc(time.Second, func() {
 			must.Succeed(f, f.gate.Observe(f.Context(), pawl.Observation{

@@ -31,8 +31,8 @@ const (
 )
 
 // FailedTerm returns the first condition that op violates, or "" if op can be admitted. known is a snapshot of the
-// records under op's ID. guarded is whether op's kind requires an approval request. If it is false, known.Request isn't
-// read.
+// records under op's ID. guarded is whether the store requires an approval request for op's kind. If it and op.Guarded
+// are false, known.Request isn't read.
 func FailedTerm(store *driver.Identity, op *driver.NewOperation, known driver.Known, guarded bool) Term {
 	if op.StoreID != store.StoreID { // [A1]
 		return termStore
@@ -50,6 +50,7 @@ func FailedTerm(store *driver.Identity, op *driver.NewOperation, known driver.Kn
 	case op.Terms == driver.TermsSigned && !op.Use.IsKey():
 		failed = checkSignedGrant(op, known, limits)
 	}
+	guarded = guarded || op.Guarded
 	if failed == "" && guarded && !FromRequest(op.Terms, known) { // [Q5]
 		return termApproved
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/client"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/timingstest"
 	"github.com/pawl-go/pawl/memstore"
@@ -166,9 +167,15 @@ func (f *stateFixture) startElsewhere() {
 	f.awaitStatus("admitted")
 }
 
+// release deletes the gate's rule, and releases the kind.
+func (f *stateFixture) release() {
+	core.Unwrap(f.worker).SetHasRule(stateKind, false)
+	must.Succeed(f, approvals.Release(f.Context(), f.store, stateKind))
+}
+
 // runAsKey runs an action with the request's ID as its key, while the kind has no rule.
 func (f *stateFixture) runAsKey(intent pawl.Intent, outcome pawl.Outcome) {
-	must.Succeed(f, approvals.Release(f.Context(), f.store, stateKind))
+	f.release()
 	request := pawl.Request{Under: pawl.Key(stateID), Caller: alice(), Intent: intent}
 	f.execute(request, func() pawl.Outcome { return outcome })
 	f.enableRules()

@@ -320,7 +320,7 @@ func TestPackagesFindTheRequestOfAKey(t *testing.T) { // [Q20]
 			t.Run(l.name+"/"+name, func(t *testing.T) {
 				f := newStateFixture(t)
 				c.setUp(f)
-				must.Succeed(t, approvals.Release(t.Context(), f.store, stateKind))
+				f.release()
 				m := f.openPackage(p, c.fields...)(command{Do: "once"})
 				if got := cmp.Or(m.Error, m.Status); got != c.want || len(f.provider.callsOf("perform")) > 0 {
 					t.Errorf("once returns %s, want %s and no call: %s", got, c.want, m.Text)

@@ -17,6 +17,7 @@ import (
 	"github.com/pawl-go/pawl/admin"
 	"github.com/pawl-go/pawl/approvals"
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/core"
 	"github.com/pawl-go/pawl/internal/rules"
 	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/enginetest"
@@ -124,6 +125,7 @@ func TestWaitingRequestSeesAnotherCallersKey(t *testing.T) { // [Q16, X4]
 			t.Fatal(err)
 		}
 		must.Succeed(t, approvals.Release(t.Context(), store, "payout"))
+		core.Unwrap(p.Gate).SetHasRule("payout", false) // as in another instance
 		must.Value(p.Execute(t.Context(), keyOf("shop", "17")))
 
 		review := must.Value(desk.Get(t.Context(), bob, "17"))
