@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pawl-go/pawl/internal/testkit/must"
 	"github.com/pawl-go/pawl/internal/testkit/porttest"
 )
 
@@ -153,20 +154,26 @@ func TestOnceNeverResendsRequest(t *testing.T) { // [B5]
 }
 
 func TestOnceResendsRequestThatHTTP2DeclaresUnprocessed(t *testing.T) { // [B5]
-	var requests atomic.Int32
-	base := &http.Transport{Protocols: &http.Protocols{}}
-	base.Protocols.SetUnencryptedHTTP2(true)
-	defer base.CloseIdleConnections()
-	url, client := frameServer(t, &requests, true), &http.Client{Transport: newOnce(base)}
-	for range 2 {
-		response, err := client.Post(url, "text/plain", strings.NewReader("book"))
-		if err != nil {
-			t.Fatal(err)
+	for _, isForwarded := range []bool{false, true} {
+		var requests atomic.Int32
+		base := &http.Transport{Protocols: &http.Protocols{}}
+		base.Protocols.SetUnencryptedHTTP2(true)
+		url := frameServer(t, &requests, true)
+		for range 2 {
+			r := must.Value(http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader("book")))
+			if isForwarded { // a server's request has no GetBody
+				r.GetBody = nil
+			}
+			response, err := newOnce(base).RoundTrip(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = response.Body.Close()
 		}
-		_ = response.Body.Close()
-	}
-	if n := requests.Load(); n != 3 {
-		t.Errorf("the server received %d requests, want two and the unprocessed one", n)
+		base.CloseIdleConnections()
+		if n := requests.Load(); n != 3 {
+			t.Errorf("the server received %d requests, want two and the unprocessed one", n)
+		}
 	}
 }
 

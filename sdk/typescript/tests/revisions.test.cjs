@@ -84,6 +84,9 @@ test("an ended revision leads to its correction", async (t) => {
   assert.deepEqual([result.nextStep, result.newIdSafe], ["correct", true]);
   assert.match(result.text, /^Revision 2 has succeeded/);
   await assert.rejects(once("a", "declined", { check: true }), { name: "Ended", message: /revision 2 may have/ });
+  const ended = await once("a", "declined", { check: true }).catch((error) => error);
+  assert.equal(ended.result.otherRevision.value, "re_1");
+  assert.doesNotMatch(JSON.stringify(ended), /re_1/); // [S2]
 
   await once("b", "declined", { revision: 1 });
   await once("b", "1", { revision: 2, user: "other" });

@@ -25,7 +25,7 @@ const (
 )
 
 // newClient returns a client that sends each request at most once [E1]. net/http can transparently retry on a reused
-// connection, and on any HTTP/2 connection, so the client disables keep-alives and HTTP/2. It doesn't follow redirects.
+// connection, so the client disables keep-alives, and HTTP/2, which shares one. It doesn't follow redirects.
 func newClient() *http.Client {
 	t := &http.Transport{
 		DisableKeepAlives:      true,
