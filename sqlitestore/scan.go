@@ -26,9 +26,11 @@ func (s *Store) Scan(ctx context.Context, scan driver.Scan) (rows []driver.Brief
 				Marks:     driver.Marks(r.int()),
 				RecoverAt: r.time(),
 				SettledBy: r.text(),
+				Result:    string(r.blob()),
+				Reason:    r.text(),
 			})
 		}, at, id, jsonList(scan.Kinds), jsonList(scan.Tenants), jsonList(scan.Issuers),
-			int64(scan.Limit), int64(driver.BriefDetails))
+			int64(scan.Limit), int64(driver.BriefDetails), int64(driver.BriefResult))
 	})
 	return rows, err
 }
