@@ -60,6 +60,13 @@ func TestConsoleWorksInChromium(t *testing.T) {
 			s.run("key", "earlier", refund("1.00"), "succeeded")
 			s.addUser("shop", "acme", service.Execute)
 			s.addUser("audrey", "", service.Audit)
+		case "/forms":
+			s.addUser("shop", "acme", service.Execute)
+			s.addUser("alice", "acme", service.Execute)
+			s.addUser("audrey", "", service.Audit)
+			s.run("key", "lost", refund("1.00"), "unknown")
+			s.ask("alice", "first", moneyIntent("credit.create", "1.00", "A-1"), "")
+			s.ask("alice", "second", moneyIntent("credit.create", "2.00", "A-2"), "")
 		case "/stages":
 			s.withActionsInEachStage().withBothDisputedStatuses()
 		case "/unruly":
@@ -96,7 +103,7 @@ func TestConsoleWorksInChromium(t *testing.T) {
 		}
 	}
 	scripts(t, "",
-		"pages", "actions", "inbox", "history", "team", "endings", "corrections", "pause", "search", "signin")
+		"pages", "actions", "inbox", "history", "team", "endings", "corrections", "pause", "forms", "search", "signin")
 	t.Run("nginx", func(t *testing.T) {
 		needtest.Programs(t, "nginx")
 		scripts(t, must.Value(exec.LookPath("nginx")), "actions", "signin")

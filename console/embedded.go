@@ -18,6 +18,7 @@ func parsePages() *template.Template {
 		"short":      renderShort,
 		"id":         renderID,
 		"prose":      renderProse,
+		"reword":     rewordReason,
 		"brief":      renderBrief,
 		"diffs":      diffsOf,
 		"line":       renderLine,

@@ -37,7 +37,7 @@ func (v *pageContext) parseFilters() (q access.Query, err error) {
 		}
 	}
 	q = access.Query{
-		View: v.Value("view"), Text: v.Value("q"), Titles: v.searchedTitle(),
+		View: v.Value("view"), Text: v.Value("q"), Display: v.searchDisplay(),
 		Kind: v.Value("kind"), Tenant: v.Value("tenant"), Principal: v.Value("for"),
 		ExtendScan: v.Value("further") != "",
 	}

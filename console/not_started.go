@@ -27,7 +27,7 @@ func (v *pageContext) NotStarted() notStarted {
 
 func (v *pageContext) findNotStarted() (notStarted, error) {
 	requests := access.RequestQuery{Tenant: v.Value("tenant")}
-	requests.Search, requests.Titles = v.Value("q"), v.searchedTitle()
+	requests.Search, requests.Display = v.Value("q"), v.searchDisplay()
 	requests.Kinds = listOfNonEmpty(v.Value("kind"))
 	counts, err := v.session.CountRequests(v.ctx, requests)
 	if err != nil {
@@ -38,12 +38,12 @@ func (v *pageContext) findNotStarted() (notStarted, error) {
 		return notStarted{}, err
 	}
 	grants, err := v.session.Search(v.ctx, access.Query{
-		View:   access.Unused,
-		Since:  since,
-		Text:   requests.Search,
-		Titles: requests.Titles,
-		Kind:   v.Value("kind"),
-		Tenant: v.Value("tenant"),
+		View:    access.Unused,
+		Since:   since,
+		Text:    requests.Search,
+		Display: requests.Display,
+		Kind:    v.Value("kind"),
+		Tenant:  v.Value("tenant"),
 	})
 	if err != nil {
 		return notStarted{}, err

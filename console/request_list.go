@@ -101,7 +101,7 @@ func (v *pageContext) parseRequestQuery() (q access.RequestQuery, _ error) {
 	q.Limit = requestsPerPage
 	q.Cursor = f.Cursor
 	q.Search = f.Text
-	q.Titles = f.Titles
+	q.Display = f.Display
 	q.Kinds = listOfNonEmpty(f.Kind)
 	q.Tenant = f.Tenant
 	q.Requester = f.Principal

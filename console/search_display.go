@@ -4,6 +4,7 @@ import (
 	"html"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/access"
@@ -12,19 +13,57 @@ import (
 
 var htmlTag = regexp.MustCompile(`<[^>]*>`)
 
-// A titleSearch finds an action by the title that a user has copied from a page.
-type titleSearch struct {
+// A searchDisplay finds an action by the title or the amount that a user has read on a page.
+type searchDisplay struct {
 	page  *pageContext
 	title string          // see foldTitle
 	fits  map[string]bool // by kind, whether its titles can have this form
+
+	isStrict bool // a match selects an action for a change, so prefer to miss one
 }
 
-// searchedTitle returns the matcher for the search in the URL, or nil if there is none.
-func (v *pageContext) searchedTitle() access.TitleMatcher {
+// searchDisplay returns the display for the search in the URL, or nil if there is none.
+func (v *pageContext) searchDisplay() access.SearchDisplay {
 	if v.Value("q") == "" {
 		return nil
 	}
-	return &titleSearch{page: v, title: foldTitle(v.Value("q")), fits: map[string]bool{}}
+	return v.newSearchDisplay()
+}
+
+func (v *pageContext) newSearchDisplay() *searchDisplay {
+	return &searchDisplay{page: v, title: foldTitle(v.Value("q")), fits: map[string]bool{}}
+}
+
+// PrefersAmounts implements access.SearchDisplay.
+func (s *searchDisplay) PrefersAmounts() bool { return s.isStrict }
+
+// AmountsOf implements access.SearchDisplay. It omits an amount that the title can't format.
+func (s *searchDisplay) AmountsOf(i driver.Intent) (amounts []string, otherDetails string) {
+	otherDetails = i.Details
+	fields := sync.OnceValue(func() []field { return flattenDetails(i.Details) })
+	for _, name := range placeholder.FindAllString(s.page.console.options.Sentences[i.Kind], -1) {
+		name = strings.Trim(name, "{}")
+		format, isAmount := parseAmountFormat(name)
+		if !isAmount {
+			continue
+		}
+		if shown, found := resolveAmount(name, fields()); found && shown.Formatted {
+			stored, _ := findField(fields(), format.amount)
+			amounts = append(amounts, shown.Number)
+			otherDetails = withoutValue(otherDetails, stored)
+		}
+	}
+	return amounts, otherDetails
+}
+
+// withoutValue returns details, which are compact JSON, without the value of a numeric field.
+func withoutValue(details string, f field) string {
+	key := `"` + f.Name[strings.LastIndex(f.Name, ".")+1:] + `":`
+	return strings.NewReplacer(
+		key+`"`+f.Value+`"`, key,
+		key+f.Value+",", key+",",
+		key+f.Value+"}", key+"}",
+	).Replace(details)
 }
 
 // foldTitle removes the differences that copying and pasting can make.
@@ -32,8 +71,11 @@ func foldTitle(title string) string {
 	return strings.Trim(strings.Join(strings.Fields(strings.ToLower(title)), " "), `."“”`)
 }
 
-// IsTitleOf implements access.TitleMatcher. Only a whole title matches.
-func (s *titleSearch) IsTitleOf(i driver.Intent) bool {
+// IsTitleOf implements access.SearchDisplay. Only a whole title matches.
+func (s *searchDisplay) IsTitleOf(i driver.Intent) bool {
+	if s.isStrict && strings.Contains(s.title, "…") { // other actions can have the same shortened title
+		return false
+	}
 	fits, isKnown := s.fits[i.Kind]
 	if !isKnown {
 		fits = s.hasFormOf(i.Kind)
@@ -44,7 +86,7 @@ func (s *titleSearch) IsTitleOf(i driver.Intent) bool {
 
 // hasFormOf reports whether the search has the fixed words of a kind's title. It spares other searches the cost of
 // rendering a title for each row.
-func (s *titleSearch) hasFormOf(kind string) bool {
+func (s *searchDisplay) hasFormOf(kind string) bool {
 	verb := "run " // see splitSubject
 	if rules.IsToolKind(kind) {
 		verb = "call "

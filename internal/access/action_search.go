@@ -59,7 +59,7 @@ func (s *Session) SearchOtherActions(ctx context.Context, q Query, listed []Row)
 
 // searchUnlistedRequests returns the requests that match q, unless the search of operations finds them on some page.
 func (s *Session) searchUnlistedRequests(ctx context.Context, q Query) (api.ReviewList, error) {
-	words, err := desk.ParseWords(q.Text, q.Titles)
+	words, err := s.newWordMatcher(q)
 	if err != nil {
 		return api.ReviewList{}, err
 	}
@@ -68,10 +68,10 @@ func (s *Session) searchUnlistedRequests(ctx context.Context, q Query) (api.Revi
 			Search: q.Text, Since: q.Since, Until: q.Until, Limit: searchPageSize, Order: desk.ByExpiry,
 		},
 		Requester: q.Principal,
-		Titles:    q.Titles,
+		Display:   q.Display,
 		Omits: func(known driver.Known) bool {
 			op := known.Operation
-			return op != nil && s.matchesQuery(q, op.Brief(), known.Now) && matchesWords(words, op.Brief())
+			return op != nil && s.matchesQuery(q, op.Brief(), known.Now) && words.matches(op.Brief())
 		},
 	}}
 	if q.Kind != "" {
