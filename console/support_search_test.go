@@ -68,11 +68,14 @@ func TestAmountOfAKindThatDisplaysNone(t *testing.T) {
 	s := newSite(t)
 	for name, amount := range map[string]string{
 		"major": "1200.5", "minor": "120050", "negative": "-1200.50", "larger": "11200.5", "finer": "1200.55",
-		"small": "5.00", "fifteen": "15.00", "fraction": "7.5",
+		"small": "5.00", "fifteen": "15.00", "fraction": "7.5", "hundredfold": "500.00",
+		"time": "2026-01-09T12:05:41Z", "half": "0.50",
 	} {
 		s.admit(name, refund(amount))
 	}
-	for words, want := range map[string]int{"1,200.50": 3, "$1200.5": 3, "5.00": 1, "$5": 1, "12,50": 0} {
+	for words, want := range map[string]int{
+		"1,200.50": 3, "$1200.5": 3, "5.00": 1, "$5": 1, "$.50": 1, "12,50": 0,
+	} {
 		if got := s.signIn("bob").search("operations", words).rowIDs(); len(got) != want {
 			t.Errorf("%s finds %d rows, want %d", words, len(got), want)
 		}
@@ -84,11 +87,15 @@ func TestProvidersReferenceFindsItsAction(t *testing.T) {
 	s.end("paid", refund("1.00"), api.Outcome{Status: api.Succeeded, Result: `{"id":"re_A8801"}`})
 	s.end("declined", refund("2.00"), api.Outcome{Status: api.Failed, Reason: "card_closed", ProviderID: "re_8802"})
 	s.end("pending", refund("3.00"), api.Outcome{Status: "unknown", ProviderID: "re_8803"})
+	s.end("message", refund("4.00"), api.Outcome{Status: api.Succeeded, Result: "1712345678.000200"})
+	s.end("4711.20260105.3001", refund("6.00"), api.Outcome{Status: api.Failed, ProviderID: "RF/2026/77"})
 	s.ask("alice", "asked", credit(), "")
 	s.answer("bob", "asked", true, "")
 	s.run("grant", "asked", credit(), api.Succeeded)
 	for words, want := range map[string][]string{
 		"re_a8801": {"paid"}, "re_8802": {"declined"}, "re_8803,": {"pending"}, "cr_8812": {"asked"}, "re_880": nil,
+		"1712345678.000200": {"message"},
+		"RF/2026/77":        {"4711.20260105.3001"}, "4711.2026": {"4711.20260105.3001"}, "#3001": {"4711.20260105.3001"},
 	} {
 		s.wantRows(s.signIn("bob").search("operations", words), want...)
 		s.wantRows(s.signIn("gil").search("operations", words)) // [S1]

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -106,7 +107,12 @@ func TestRepeatedPauseIsLoggedOnce(t *testing.T) {
 		after  time.Duration
 		reason string
 		want   int
-	}{{0, "incident", 1}, {time.Second, "incident", 1}, {0, "another incident", 2}, {time.Hour, "another incident", 3}} {
+	}{
+		{0, "incident", 1},
+		{time.Second, "incident", 1},
+		{0, "another incident", 2},
+		{time.Hour, "another incident", 3},
+	} {
 		s.clock.Advance(step.after + time.Millisecond)
 		form.submit("other", "refund.create", "reason", step.reason)
 		log, _, err := admin.Log(t.Context(), s.store, admin.LogFilter{})
@@ -114,4 +120,32 @@ func TestRepeatedPauseIsLoggedOnce(t *testing.T) {
 			t.Errorf("after submission %d, the log has %d entries, want %d: %v", i, len(log), step.want, err)
 		}
 	}
+}
+
+func TestOnlyTheSameResolutionCountsAsRepeated(t *testing.T) {
+	s := newSite(t)
+	s.run("key", "lost", refund("1.00"), "unknown")
+	s.clock.Advance(time.Minute)
+	succeeded := s.signIn("bob").get("operations/{lost}/succeeded")
+	failed := s.signIn("bob").get("operations/{lost}/failed")
+	for range 2 {
+		succeeded.submit("reason", "checked").wantText(200, "!Not recorded")
+	}
+	failed.submit("reason", "checked", "may_still_run", "yes").wantText(409, "Not recorded")
+}
+
+func TestDeclinesHideNoFailureInDoubt(t *testing.T) { // [Q13]
+	s := newSite(t)
+	for n := range 12 {
+		name, outcome := fmt.Sprint("attempt-", n), api.Failed
+		if n == 0 {
+			outcome = "unknown"
+		}
+		s.ask("alice", name, credit(), "")
+		s.answer("bob", name, true, "")
+		s.run("grant", name, credit(), outcome)
+	}
+	s.failInDoubt("attempt-0")
+	s.ask("alice", "next", credit(), "")
+	s.signIn("bob").get("").wantText(200, "same action failed, in doubt")
 }

@@ -9,7 +9,10 @@ import (
 // This file matches a number in a search with an action's amounts, which can be stored in another form than they are
 // displayed. It ignores signs.
 
-var displayedAmount = regexp.MustCompile(`^(\d+|\d{1,3}(,\d{3})+)(\.\d+)?$`)
+var (
+	displayedAmount = regexp.MustCompile(`^(\d+|\d{1,3}(,\d{3})+)(\.\d+)?$`)
+	onlyFraction    = regexp.MustCompile(`^\p{Sc}?\.\d+\p{Sc}?$`) // such as $.50
+)
 
 // A decimal has no leading or trailing zeros, so equal numbers are equal values.
 type decimal struct{ whole, fraction string }
@@ -27,12 +30,12 @@ func (d decimal) inMinorUnits(places int) decimal {
 	return toDecimal(d.whole + d.fraction + strings.Repeat("0", places-len(d.fraction)))
 }
 
-// containsNumber reports whether details have a number that matches.
-func containsNumber(details string, matches func(decimal) bool) bool {
-	isDelimiter := func(r rune) bool { return strings.ContainsRune(`{}[]":, `, r) }
+// containsNumber reports whether details have a value that starts like a number, and matches.
+func containsNumber(details string, matches func(value string) bool) bool {
+	isDelimiter := func(r rune) bool { return strings.ContainsRune(`{}[]", `, r) }
 	for value := range strings.FieldsFuncSeq(details, isDelimiter) {
-		value = strings.TrimPrefix(value, "-")
-		if value != "" && '0' <= value[0] && value[0] <= '9' && matches(toDecimal(value)) {
+		value = strings.TrimLeft(value, ":-")
+		if value != "" && '0' <= value[0] && value[0] <= '9' && matches(value) {
 			return true
 		}
 	}
@@ -43,7 +46,7 @@ func containsNumber(details string, matches func(decimal) bool) bool {
 // searchable text.
 func (w Words) matchNumber(word searchWord, action *Searchable, text string) bool {
 	digits := word.number.digits()
-	hasSameDigits := func(d decimal) bool { return d.digits() == digits }
+	hasSameDigits := func(value string) bool { return toDecimal(value).digits() == digits }
 	if !word.isIn(text) && !containsNumber(action.Intent.Details, hasSameDigits) {
 		return false // most rows end here, before their details are parsed
 	}
@@ -51,20 +54,22 @@ func (w Words) matchNumber(word searchWord, action *Searchable, text string) boo
 	if w.display != nil {
 		amounts, otherDetails = w.display.AmountsOf(action.Intent)
 	}
-	isEqual := func(d decimal) bool { return d == word.number }
+	isEqual := func(value string) bool { return toDecimal(value) == word.number }
 	switch {
-	case slices.ContainsFunc(amounts, func(amount string) bool { return isEqual(toDecimal(amount)) }):
+	case slices.ContainsFunc(amounts, isEqual):
 		return true
-	case !word.isMoney:
-		return word.isIn(action.text(otherDetails))
-	case len(amounts) == 0: // nothing says which unit the details have
-		return word.isIn(text) || containsNumber(otherDetails, func(d decimal) bool {
-			return isEqual(d) || d == word.number.inMinorUnits(word.decimalPlaces())
-		})
+	case word.isMoney && len(amounts) > 0 && w.prefersAmounts():
+		return false
 	}
-	return !w.display.PrefersAmounts() &&
-		(word.isIn(action.text(otherDetails)) || containsNumber(otherDetails, isEqual))
+	// Nothing says which unit the other numbers have, but one in minor units has no decimal point.
+	minorUnits := word.number.inMinorUnits(word.decimalPlaces())
+	isInAnyUnit := func(value string) bool {
+		return isEqual(value) || !strings.Contains(value, ".") && toDecimal(value) == minorUnits
+	}
+	return word.isIn(action.text(otherDetails)) || word.isMoney && containsNumber(otherDetails, isInAnyUnit)
 }
+
+func (w Words) prefersAmounts() bool { return w.display != nil && w.display.PrefersAmounts() }
 
 // decimalPlaces returns how many a number was typed with, but at least the usual two.
 func (w searchWord) decimalPlaces() int {
