@@ -95,7 +95,8 @@ func TestProvidersReferenceFindsItsAction(t *testing.T) {
 	for words, want := range map[string][]string{
 		"re_a8801": {"paid"}, "re_8802": {"declined"}, "re_8803,": {"pending"}, "cr_8812": {"asked"}, "re_880": nil,
 		"1712345678.000200": {"message"},
-		"RF/2026/77":        {"4711.20260105.3001"}, "4711.2026": {"4711.20260105.3001"}, "#3001": {"4711.20260105.3001"},
+		"RF/2026/77":        {"4711.20260105.3001"}, "4711.2026": {"4711.20260105.3001"},
+		"#3001": {"4711.20260105.3001"},
 	} {
 		s.wantRows(s.signIn("bob").search("operations", words), want...)
 		s.wantRows(s.signIn("gil").search("operations", words)) // [S1]
