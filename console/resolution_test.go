@@ -7,7 +7,7 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/rules"
-	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/endingtest"
 	"github.com/pawl-go/pawl/internal/testkit/must"
 )
 
@@ -44,7 +44,7 @@ func TestMaybeDoneIsNoFailure(t *testing.T) { // [G11]
 	s := newSite(t)
 	s.run("key", "lost", refund("19.40"), api.Unknown)
 	s.run("key", "declined", refund("27.00"), api.Failed)
-	enginetest.EndAsMaybeDone(t, s.store, s.ids["lost"])
+	endingtest.EndAsMaybeDone(t, s.store, s.ids["lost"])
 	bob := s.signIn("bob")
 	bob.get("").wantText(200, "!19.40")
 	bob.get("operations?view=failed").wantText(200, "27.00", "!19.40")

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawl-go/pawl/internal/testkit/enginetest"
+	"github.com/pawl-go/pawl/internal/testkit/endingtest"
 )
 
 // startTask admits a task with a call permit. It returns the operation's ID, and a function that reports an outcome.
@@ -70,7 +70,7 @@ func TestMaybeDoneIsItsOwnProblem(t *testing.T) { // [G11]
 	s := newServer(t)
 	id, report := s.startTask("k")
 	report(400, `{"status":"unknown","best_effort":true}`)
-	enginetest.EndAsMaybeDone(t, s.store, id)
+	endingtest.EndAsMaybeDone(t, s.store, id)
 	if r := report(200, `{"status":"needs_reconciliation","best_effort":true}`); r.str("status") != "maybe_done" {
 		t.Errorf("a repeated report gets %s", r.text)
 	}

@@ -29,7 +29,8 @@ func rejectNewStoreInCI(ctx context.Context, store storeurl.Address) error {
 		return nil
 	}
 	return driver.Errorf(driver.ErrMisconfigured,
-		"this is a CI job, so Pawl creates no SQLite store: a new runner would start without it, and run everything again; "+
+		"this is a CI job, so Pawl creates no SQLite store: "+
+			"a new runner would start without it, and run everything again; "+
 			"use a server, or a PostgreSQL or MongoDB store, that all jobs share; "+
 			"only for a test, or once on a disk that lasts, set CI=false for this one command")
 }

@@ -1,4 +1,5 @@
-package enginetest
+// Package endingtest gives an operation an ending that otherwise takes a gate and a lost response. It imports no store.
+package endingtest
 
 import (
 	"testing"
