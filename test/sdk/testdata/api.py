@@ -2,8 +2,11 @@
 
 import inspect
 import re
+from unittest import mock
 
-import pawl_client
+overloads = []  # Python 3.10 has no typing.get_overloads
+with mock.patch("typing.overload", overloads.append):
+    import pawl_client
 
 
 def print_function(name, function):
@@ -15,7 +18,9 @@ def print_function(name, function):
         if p.default is p.empty:
             required.append(p.name)
     print(f"{name} requires {required}")
-    print(f"{name} returns {public(signature.return_annotation)}")
+    forms = [form for form in overloads if form.__qualname__ == function.__qualname__]
+    for form in forms or [function]:  # callers never see the annotation of an overloaded function's implementation
+        print(f"{name} returns {public(inspect.signature(form).return_annotation)}")
     print(f"{name} is async: {inspect.iscoroutinefunction(function)}")
 
 
