@@ -169,3 +169,20 @@ func TestImportKeepsMaybeDone(t *testing.T) { // [G11]
 		t.Errorf("beside a decline, got %+v", d)
 	}
 }
+
+func TestOnlyAnIdleDoubtSkipsItsQuietPeriod(t *testing.T) { // [X6]
+	for name, c := range map[string]struct {
+		status driver.Status
+		lease  time.Duration
+		want   bool
+	}{
+		"an idle doubt":          {status: driver.Unknown, want: true},
+		"an attempt in progress": {status: driver.Unknown, lease: time.Second},
+		"a success":              {status: driver.Succeeded},
+	} {
+		op := driver.Operation{Status: c.status, Permits: 1, LeaseUntil: importTime.Add(c.lease)}
+		if change := must.Value(SkipQuietPeriod(op, importTime)); change.Write != c.want {
+			t.Errorf("%s: got %+v", name, change)
+		}
+	}
+}
