@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -15,7 +17,7 @@ import (
 func TestScripts_MongoDB(t *testing.T) {
 	t.Parallel()
 	server := mongotest.Launcher{TB: t}.StartReplicaSet("set", 1).Members[0]
-	runScripts(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
+	runScriptsDespiteStalls(t, func(e *testscript.Env) { e.Setenv("PAWL_STORE", mongotest.URI(server)) },
 		"absent", "approvals", "audit", "cancel", "grant", "migrate", "names", "pause", "resolve", "revoke", "run",
 		"task")
 
@@ -40,3 +42,54 @@ func TestScripts_MongoDB(t *testing.T) {
 		t.Errorf("check doesn't hide the password of a key:\n%s", out)
 	}
 }
+
+// runScriptsDespiteStalls is like runScripts, but starts a script over if MongoDB has timed out. The command has no
+// setting for that timeout, which a busy machine can reach. setEnv must select a new store each time.
+func runScriptsDespiteStalls(t *testing.T, setEnv func(*testscript.Env), names ...string) {
+	const maxAttempts = 3
+	for _, name := range names {
+		params := scriptParams(t, setEnv, name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for number := 1; ; number++ {
+				attempt := &scriptAttempt{}
+				testscript.RunT(attempt, params)
+				t.Log(attempt.log.String())
+				switch {
+				case !attempt.hasFailed:
+					return
+				case number == maxAttempts || !strings.Contains(attempt.log.String(), "MongoDB didn't respond"):
+					t.FailNow()
+				}
+			}
+		})
+	}
+}
+
+// A scriptAttempt is a testscript.T that records a failure, instead of failing the test.
+type scriptAttempt struct {
+	log       strings.Builder
+	hasFailed bool
+}
+
+func (a *scriptAttempt) Run(_ string, script func(testscript.T)) {
+	var running sync.WaitGroup
+	running.Go(func() { script(a) }) // FailNow ends this goroutine
+	running.Wait()
+}
+
+func (a *scriptAttempt) Log(args ...any) { fmt.Fprintln(&a.log, args...) }
+
+func (a *scriptAttempt) FailNow() {
+	a.hasFailed = true
+	runtime.Goexit()
+}
+
+func (a *scriptAttempt) Fatal(args ...any) {
+	a.Log(args...)
+	a.FailNow()
+}
+
+func (a *scriptAttempt) Skip(args ...any) { a.Fatal(args...) } // these scripts skip nothing
+func (*scriptAttempt) Parallel()          {}
+func (*scriptAttempt) Verbose() bool      { return false }
