@@ -80,12 +80,12 @@ func (s *Store) saveNamesRecord(ctx context.Context, r namesRecord, entries []dr
 
 // prepareNames applies the option KeysPerCaller, and lists the store's keys if it has no namesRecord. Migrate always
 // completes the sweep.
-func (s *Store) prepareNames(ctx context.Context, mode openMode) error {
-	if err := s.saveKeyScopes(ctx); err != nil || mode != modeMigrate {
+func (s *Store) prepareNames(ctx context.Context) error {
+	if err := s.saveKeyScopes(ctx); err != nil || s.mode.Purpose != storekit.ToMigrate {
 		return err
 	}
 	// Until the views from before an undo have expired, instances can admit keys without listing them.
-	if len(storekit.UndoneBy(ctx)) > 0 {
+	if len(s.mode.UndoKeysPerCaller) > 0 {
 		if err := s.drainWrites(ctx); err != nil {
 			return err
 		}
@@ -99,12 +99,12 @@ func (s *Store) saveKeyScopes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		scopes, entries, err := r.Scopes.Apply(ctx, s.options.KeysPerCaller)
+		scopes, entries, err := r.Scopes.Apply(ctx, s.options.KeysPerCaller, s.mode)
 		if err != nil || r.exists() && entries == nil {
 			return err
 		}
 		r.Scopes = scopes
-		if len(storekit.UndoneBy(ctx)) > 0 {
+		if len(s.mode.UndoKeysPerCaller) > 0 {
 			r.SweptTo = time.Time{} // so the purge finishes the work if this process stops
 		}
 		if !r.exists() { // the record comes last, so that another call can finish an interrupted migration

@@ -9,9 +9,9 @@ import (
 	"github.com/pawl-go/pawl/internal/storekit"
 )
 
-// scanKeys runs the scans that storekit.WithKeyScan has requested.
+// scanKeys runs the scans that the mode requests.
 func (s *Store) scanKeys(ctx context.Context, scopes storekit.KeyScopes) error {
-	scan := storekit.WantedKeyScan(ctx)
+	scan := s.mode.Scan
 	if scan.Callers != nil {
 		if err := s.scanCallers(ctx, scan.Callers); err != nil {
 			return err

@@ -35,10 +35,10 @@ func testMigrationRunsOnlyIfAllowed(t *testing.T, uri string) { // [A18]
 	running, _ := openFaulty(t, uri, Options{wait: noWait})
 	equal(t, "a new store's format", formatOf(t, running), format)
 	outdate(t, running, 1)
-	forbidden := storekit.WithoutMigration(t.Context())
-	_, err := Open(forbidden, uri, nil)
+	forbidden := storekit.WithMode(&Options{}, storekit.Mode{NoMigration: true})
+	_, err := Open(t.Context(), uri, forbidden)
 	wantError(t, err, driver.ErrMisconfigured, "pawl migrate")
-	equal(t, "the problems", len(must.Value(Inspect(forbidden, uri, nil)).Problems), 1)
+	equal(t, "the problems", len(must.Value(Inspect(t.Context(), uri, forbidden)).Problems), 1)
 	warnings := fmt.Sprint(must.Value(Inspect(t.Context(), uri, nil)).Warnings)
 	equal(t, "whether Inspect warns", strings.Contains(warnings, "pawl migrate"), true)
 	equal(t, "the format before the migration", formatOf(t, running), 1)
@@ -47,7 +47,7 @@ func testMigrationRunsOnlyIfAllowed(t *testing.T, uri string) { // [A18]
 	admit(t, running, keyedOp(running, "afterward"))
 
 	setFormat(t, running, 3) // as a resume by version 1.11 left it
-	must.Succeed(t, must.Value(Open(forbidden, uri, nil)).Close())
+	must.Succeed(t, must.Value(Open(t.Context(), uri, forbidden)).Close())
 	must.Succeed(t, running.Guard(t.Context(), []string{"payout"}))
 	must.Succeed(t, running.Pause(t.Context(), "payout", "incident"))
 	equal(t, "the format after a rule and a pause", formatOf(t, running), 3)

@@ -117,7 +117,7 @@ func (s *Store) planKeyScopes(ctx context.Context, sess session) (storekit.KeySc
 	if err != nil {
 		return stored, nil, err
 	}
-	return stored.Apply(ctx, s.options.KeysPerCaller)
+	return stored.Apply(ctx, s.options.KeysPerCaller, s.mode)
 }
 
 // scanKeys reads every key, in a transaction without a time limit. perCaller has the kinds with keys per caller.

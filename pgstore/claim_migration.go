@@ -82,8 +82,8 @@ func claimColumnsSQL() string {
 }
 
 // checkCanAddClaims returns an error, before anything changes, if this call can't complete the migration.
-func (s *Store) checkCanAddClaims(ctx context.Context, conn *pgx.Conn, mode openMode) error {
-	if mode == modeOpen {
+func (s *Store) checkCanAddClaims(ctx context.Context, conn *pgx.Conn) error {
+	if s.mode.Purpose == storekit.ToOpen {
 		var size int64
 		err := newDirectSession(conn).run(ctx, statement{
 			sql:     s.sql["operations_size"],
@@ -115,9 +115,9 @@ func (s *Store) addKeyScopeColumns(ctx context.Context, sess session) error {
 }
 
 // addClaims changes the table operations in its own transaction. It also builds the indexes, unless Migrate will.
-func (s *Store) addClaims(ctx context.Context, conn *pgx.Conn, mode openMode) (err error) {
+func (s *Store) addClaims(ctx context.Context, conn *pgx.Conn) (err error) {
 	stmts := []statement{{sql: withSchema(s.options.Schema, claimColumnsSQL())}}
-	if mode != modeMigrate {
+	if s.mode.Purpose != storekit.ToMigrate {
 		stmts = append(stmts, statement{sql: withSchema(s.options.Schema, repairIndexesSQL(s.keyIndexes()))})
 	}
 	sess := newDirectSession(conn)

@@ -48,9 +48,9 @@ func TestMigration_RunsOnlyIfAllowedAndKeepsInstancesRunning(t *testing.T) { // 
 	running := p.open(t, Options{})
 	p.wantFormat(t, "when it is new", format)
 	p.outdate(t, 1)
-	forbidden := storekit.WithoutMigration(t.Context())
-	wantError(t, errorOf(Open(forbidden, p.dsn, options)), driver.ErrMisconfigured, "pawl migrate")
-	wantText(t, must.Value(Inspect(forbidden, p.dsn, options)).Problems, "pawl migrate")
+	forbidden := storekit.WithMode(&Options{Schema: p.schema}, storekit.Mode{NoMigration: true})
+	wantError(t, errorOf(Open(t.Context(), p.dsn, forbidden)), driver.ErrMisconfigured, "pawl migrate")
+	wantText(t, must.Value(Inspect(t.Context(), p.dsn, forbidden)).Problems, "pawl migrate")
 	wantText(t, must.Value(Inspect(t.Context(), p.dsn, options)).Warnings, "pawl migrate")
 	p.wantFormat(t, "before the migration", 1)
 
@@ -63,7 +63,8 @@ func TestStoreOpensWithTheFormatThatAnOldResumeLeft(t *testing.T) { // [A18]
 	p := newestFixture(t)
 	p.open(t, Options{})
 	p.setFormat(t, 3)
-	s := must.Value(Open(storekit.WithoutMigration(t.Context()), p.dsn, &Options{Schema: p.schema}))
+	forbidden := storekit.WithMode(&Options{Schema: p.schema}, storekit.Mode{NoMigration: true})
+	s := must.Value(Open(t.Context(), p.dsn, forbidden))
 	defer s.Close()
 	must.Succeed(t, s.Pause(t.Context(), "payout", "incident"))
 	if paused := must.Value(s.Paused(t.Context())); len(paused) != 1 {

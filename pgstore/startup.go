@@ -21,27 +21,17 @@ import (
 // startupTimeout limits each step of the startup, except for a scan of the keys.
 const startupTimeout = time.Minute
 
-// An openMode determines what initStore may change in the database.
-type openMode uint8
-
-const (
-	modeInspect openMode = iota // nothing
-	modeOpen                    // can migrate a store once, and adopt shared settings
-	modeMigrate                 // like modeOpen, but for a store of any size, whose indexes the caller builds
-	modeCreate                  // creates a store, which must not exist
-)
-
 // initStore validates the options, and examines the server and the store on a temporary connection. The Store
-// that it returns has no pool yet. In modeInspect, problems are only listed in f. In the other modes, they are
-// also an error.
+// that it returns has no pool yet. An inspection only lists problems in f. For other purposes, they are also an error.
 func initStore(
-	ctx context.Context, dsn string, o *Options, mode openMode,
+	ctx context.Context, dsn string, o *Options, purpose storekit.Purpose,
 ) (s *Store, config *pgxpool.Config, f driver.Facts, err error) {
-	s = &Store{isForRepair: storekit.IsForRepair(ctx)}
+	s = &Store{}
 	s.enableImport()
 	if o != nil {
 		s.options = *o
 	}
+	s.mode = storekit.ModeOf(&s.options, purpose)
 	s.knownIndexes = allIndexes()
 	if s.options.Schema == "" {
 		s.options.Schema = "pawl"
@@ -85,52 +75,51 @@ func initStore(
 	if s.server, err = s.readServerInfo(connectCtx, newDirectSession(conn)); err != nil {
 		return nil, nil, f, classifyError(err, driver.ErrUnavailable)
 	}
-	if mode == modeInspect {
+	if s.mode.Purpose == storekit.ToInspect {
 		f, err = s.inspect(ctx, conn)
 	} else {
-		f, err = s.prepare(ctx, conn, mode)
+		f, err = s.prepare(ctx, conn)
 	}
 	return s, config, f, classifyError(err, driver.ErrUnavailable)
 }
 
-// inspect returns the facts of a store, and runs the scans that ctx requests.
+// inspect returns the facts of a store, and runs the scans that the mode requests.
 func (s *Store) inspect(ctx context.Context, conn *pgx.Conn) (driver.Facts, error) {
 	loadCtx, cancel := context.WithTimeout(ctx, startupTimeout)
 	defer cancel()
-	f, err := s.loadOrCreate(loadCtx, conn, modeInspect)
-	scan := storekit.WantedKeyScan(ctx)
-	if err != nil || scan == (storekit.KeyScan{}) || !s.server.canReadTables() {
+	f, err := s.loadOrCreate(loadCtx, conn)
+	if err != nil || s.mode.Scan == (storekit.KeyScan{}) || !s.server.canReadTables() {
 		return f, err
 	}
 	sess := newDirectSession(conn)
 	if err := sess.send(loadCtx, sess.rollback); err != nil {
 		return f, err
 	}
-	return f, s.scanKeys(ctx, conn, scan, f.KeysPerCaller)
+	return f, s.scanKeys(ctx, conn, s.mode.Scan, f.KeysPerCaller)
 }
 
-// prepare creates or migrates the store as mode requires, and loads its identity. Problems are an error.
-func (s *Store) prepare(ctx context.Context, conn *pgx.Conn, mode openMode) (f driver.Facts, err error) {
+// prepare creates or migrates the store as the mode requires, and loads its identity. Problems are an error.
+func (s *Store) prepare(ctx context.Context, conn *pgx.Conn) (f driver.Facts, err error) {
 	isUsable := s.server.canReadTables() && s.server.findProblems(s.options.Schema) == nil
-	if isUsable && mode != modeCreate && storekit.MayMigrate(ctx) && !s.canClaim(s.server) {
-		if err := s.checkCanAddClaims(ctx, conn, mode); err != nil {
+	if isUsable && s.mode.Purpose != storekit.ToCreate && !s.mode.NoMigration && !s.canClaim(s.server) {
+		if err := s.checkCanAddClaims(ctx, conn); err != nil {
 			return f, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, startupTimeout)
 	defer cancel()
-	if f, err = s.loadOrCreate(ctx, conn, mode); err != nil {
+	if f, err = s.loadOrCreate(ctx, conn); err != nil {
 		return f, err
 	}
 	if len(f.Problems) > 0 {
 		return f, misconfigured("%s", strings.Join(f.Problems, "; "))
 	}
 	if !s.canClaim(s.server) {
-		if err := s.addClaims(ctx, conn, mode); err != nil {
+		if err := s.addClaims(ctx, conn); err != nil {
 			return f, err
 		}
 	}
-	if mode == modeMigrate {
+	if s.mode.Purpose == storekit.ToMigrate {
 		return f, nil
 	}
 	if !s.canClaim(s.server) { // [A19]
@@ -183,20 +172,20 @@ func (s *Store) connectDirectly(ctx context.Context, config *pgxpool.Config) (*p
 	return conn, nil
 }
 
-// loadOrCreate reads the store's identity, and makes the changes that mode allows. All changes are in one transaction,
-// which commits only if f.Problems is empty.
-func (s *Store) loadOrCreate(ctx context.Context, conn *pgx.Conn, mode openMode) (f driver.Facts, err error) {
+// loadOrCreate reads the store's identity, and makes the changes that the mode allows. All changes are in one
+// transaction, which commits only if f.Problems is empty.
+func (s *Store) loadOrCreate(ctx context.Context, conn *pgx.Conn) (f driver.Facts, err error) {
 	sess := newDirectSession(conn)
 	f.Problems = s.server.findProblems(s.options.Schema)
 	f.Warnings = s.server.versionWarnings()
-	empty, write := len(s.server.tables) == 0, mode != modeInspect
+	empty, write := len(s.server.tables) == 0, s.mode.Purpose != storekit.ToInspect
 	switch {
 	case len(f.Problems) > 0 && !s.server.canReadTables():
 		return f, nil
 	case empty && !write:
 		f.Warnings = append(f.Warnings, s.noStoreProblem())
 		return f, nil
-	case empty && mode != modeCreate: // [A1]
+	case empty && s.mode.Purpose != storekit.ToCreate: // [A1]
 		f.Problems = append(f.Problems, s.noStoreProblem())
 		return f, nil
 	}
@@ -204,13 +193,13 @@ func (s *Store) loadOrCreate(ctx context.Context, conn *pgx.Conn, mode openMode)
 		return f, err
 	}
 	before := s.server.tables
-	if write && storekit.MayMigrate(ctx) {
+	if write && !s.mode.NoMigration {
 		if err := s.createMissingTables(ctx, conn); err != nil {
 			return f, err
 		}
 	}
 	inTx := session{conn: conn}
-	problems, err := s.loadMeta(ctx, inTx, mode)
+	problems, err := s.loadMeta(ctx, inTx)
 	if err != nil || len(problems) > 0 {
 		f.Problems = append(f.Problems, problems...)
 		return f, err
@@ -219,10 +208,10 @@ func (s *Store) loadOrCreate(ctx context.Context, conn *pgx.Conn, mode openMode)
 		return f, err
 	}
 	f, err = s.collectFacts(ctx, inTx)
-	if s.isOutdated || !s.canClaim(s.server) && (!write || !storekit.MayMigrate(ctx)) {
-		storekit.ReportOutdated(ctx, &f, storekit.MigrateBesideInstances)
+	if s.isOutdated || !s.canClaim(s.server) && (!write || s.mode.NoMigration) {
+		s.mode.ReportOutdated(&f, storekit.MigrateBesideInstances)
 	}
-	if err == nil && mode == modeInspect && storekit.WantsCounts(ctx) {
+	if err == nil && s.mode.Purpose == storekit.ToInspect && storekit.WantsCounts(ctx) {
 		err = s.countUnsettled(ctx, inTx, &f)
 	}
 	if err != nil || !write || len(f.Problems) > 0 {

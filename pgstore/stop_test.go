@@ -88,7 +88,7 @@ func (c *lossCase) awaitStop() { c.await(c.T, "SELECT count(*) FROM @@.meta WHER
 
 func (c *lossCase) openForRepair() *Store {
 	options := &Options{Schema: c.schema, Timings: timingstest.Generous(timings.Timings{})}
-	s := must.Value(Open(storekit.ForRepair(c.Context()), c.link.DSN(), options))
+	s := must.Value(Open(c.Context(), c.link.DSN(), storekit.WithMode(options, storekit.Mode{ForRepair: true})))
 	c.Cleanup(func() { s.Close() })
 	return s
 }

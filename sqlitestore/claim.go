@@ -48,8 +48,8 @@ func (t *txn) isClaimed(c driver.Claim) (bool, error) {
 }
 
 // saveKeyScopes applies the option KeysPerCaller. Running processes see the result in their next transaction [A20].
-func (t *txn) saveKeyScopes(option []string, agreed timings.Timings) error {
-	scopes, entries, err := t.keyScopes.Apply(t.ctx, option)
+func (t *txn) saveKeyScopes(option []string, mode storekit.Mode, agreed timings.Timings) error {
+	scopes, entries, err := t.keyScopes.Apply(t.ctx, option, mode)
 	if err != nil || entries == nil {
 		return err
 	}
@@ -62,9 +62,8 @@ func (t *txn) saveKeyScopes(option []string, agreed timings.Timings) error {
 	return t.saveTimings(agreed)
 }
 
-// scanKeys runs the scans that storekit.WithKeyScan has requested.
-func (t *txn) scanKeys() error {
-	scan := storekit.WantedKeyScan(t.ctx)
+// scanKeys reads every key into scan.
+func (t *txn) scanKeys(scan storekit.KeyScan) error {
 	if scan.Callers != nil {
 		if err := t.scanCallers(scan.Callers); err != nil {
 			return err

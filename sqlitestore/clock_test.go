@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/timings"
 )
 
@@ -32,7 +33,7 @@ func TestClockBehindLastWriteStopsTheStore(t *testing.T) { // [A4, E6]
 		_, _, err := in.Admit(ctx, newOp(s, "ticket-1"))
 		return err
 	})
-	_, openErr := open(t.Context(), path, nil, modeOpen, h)
+	_, openErr := open(t.Context(), path, nil, storekit.ToOpen, h)
 	for _, got := range []struct {
 		call  string
 		err   error

@@ -145,9 +145,9 @@ func TestCurrentFormatNeedsEveryTable(t *testing.T) { // [A18]
 
 func TestMigration_CanBeForbidden(t *testing.T) { // [A18]
 	path, _ := newOutdatedFile(t, 3)
-	ctx := storekit.WithoutMigration(t.Context())
-	wantMisconfigured(t, "pawl migrate", errorOf(Open(ctx, path, nil)))
-	if facts := must.Value(Inspect(ctx, path)); len(facts.Problems) != 1 {
+	mode := storekit.Mode{NoMigration: true}
+	wantMisconfigured(t, "pawl migrate", errorOf(Open(t.Context(), path, storekit.WithMode(&Options{}, mode))))
+	if facts := must.Value(InspectInMode(t.Context(), path, mode)); len(facts.Problems) != 1 {
 		t.Errorf("the problems are %q", facts.Problems)
 	}
 	facts := must.Value(Inspect(t.Context(), path))

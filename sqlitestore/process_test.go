@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/rules"
+	"github.com/pawl-go/pawl/internal/storekit"
 	"github.com/pawl-go/pawl/internal/testkit/opentest"
 	"github.com/pawl-go/pawl/internal/testkit/retrytest"
 )
@@ -97,7 +98,7 @@ func admitUntilKilled(ctx context.Context, spec task) error {
 
 // dieAfterCommit admits a grant, and is killed between the commit and the response.
 func dieAfterCommit(ctx context.Context, spec task) error {
-	s, err := open(ctx, spec.Path, nil, modeOpen, hooks{commit: func(commit func() error) error {
+	s, err := open(ctx, spec.Path, nil, storekit.ToOpen, hooks{commit: func(commit func() error) error {
 		if err := commit(); err != nil {
 			return err
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/pawl-go/pawl/driver"
 	"github.com/pawl-go/pawl/internal/api"
 	"github.com/pawl-go/pawl/internal/csvexport"
-	"github.com/pawl-go/pawl/internal/storekit"
 )
 
 // contextWithActor returns a context that carries the user to record in the audit log. It falls back to the numeric
@@ -42,7 +41,7 @@ func (c *adminLogCommand) Run(ctx context.Context) error {
 	if c.CSV && c.JSON {
 		return driver.Errorf(driver.ErrInvalid, "use either --csv or --json")
 	}
-	ctx = storekit.ForRepair(ctx)
+	c.repairsStore = true
 	f := admin.LogFilter{Kinds: c.Kind, Tenants: c.Tenant, Cursor: c.Cursor, Since: since, Until: until}
 	if c.Lost {
 		if c.JSON || !reflect.ValueOf(f).IsZero() {

@@ -1,7 +1,6 @@
 package storekit
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,23 +13,10 @@ import (
 // This file collects the results of the scans that read every key, except the middleware's. They also work before the
 // migration to 1.13, and only their context limits their time.
 
-// A KeyScan receives the results of a store's Inspect; see [WithKeyScan]. A nil field skips that scan.
+// A KeyScan receives the results of a store's Inspect; see [Mode]. A nil field skips that scan.
 type KeyScan struct {
 	Callers *KeyCallers
 	Shared  *SharedKeys
-}
-
-type keyScanKey struct{}
-
-// WithKeyScan returns a context in which a store's Inspect also fills in scan, if it can read the operations.
-func WithKeyScan(ctx context.Context, scan KeyScan) context.Context {
-	return context.WithValue(ctx, keyScanKey{}, scan)
-}
-
-// WantedKeyScan returns the argument of [WithKeyScan], or the zero value.
-func WantedKeyScan(ctx context.Context) KeyScan {
-	scan, _ := ctx.Value(keyScanKey{}).(KeyScan)
-	return scan
 }
 
 // maxNamedCallers limits the callers in a message about one kind.

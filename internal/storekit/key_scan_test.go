@@ -48,7 +48,8 @@ func TestKeyScopesRejectImpossibleChanges(t *testing.T) { // [A20]
 		"the middleware's kind": {undo: []string{"http.request"}},
 		"too many kinds":        {add: tooMany},
 	} {
-		if _, _, err := stored.Apply(ByOperator(t.Context(), c.undo), c.add); !errors.Is(err, driver.ErrMisconfigured) {
+		mode := Mode{ByOperator: true, UndoKeysPerCaller: c.undo}
+		if _, _, err := stored.Apply(t.Context(), c.add, mode); !errors.Is(err, driver.ErrMisconfigured) {
 			t.Errorf("%s: got the error %v", name, err)
 		}
 	}

@@ -19,42 +19,27 @@ type KeyScopes struct {
 	Undone    []string `json:",omitempty"` // the kinds that an operator has removed from PerCaller
 }
 
-type operatorKey struct{}
-
-// ByOperator returns a context in which a store's option KeysPerCaller is an operator's flag, and so can declare a kind
-// again. The store also removes the kinds in undo from its declaration.
-func ByOperator(ctx context.Context, undo []string) context.Context {
-	return context.WithValue(ctx, operatorKey{}, undo)
-}
-
-// UndoneBy returns the kinds that were passed to [ByOperator].
-func UndoneBy(ctx context.Context) []string {
-	undo, _ := ctx.Value(operatorKey{}).([]string)
-	return undo
-}
-
 // CheckKeysPerCaller returns ErrMisconfigured if a store's option KeysPerCaller is invalid.
 func CheckKeysPerCaller(option []string) error {
-	_, _, err := KeyScopes{}.Apply(context.Background(), option)
+	_, _, err := KeyScopes{}.Apply(context.Background(), option, Mode{})
 	return err
 }
 
-// Apply returns the declaration after a store's option KeysPerCaller and [ByOperator], and an audit log entry for each
-// kind that has changed. It returns ErrMisconfigured for a change that it can't make.
-func (d KeyScopes) Apply(ctx context.Context, option []string) (KeyScopes, []driver.AdminEntry, error) {
-	undo, isOperator := ctx.Value(operatorKey{}).([]string)
+// Apply returns the declaration after a store's option KeysPerCaller and the mode's undo, and an audit log entry for
+// each kind that has changed. It returns ErrMisconfigured for a change that it can't make.
+func (d KeyScopes) Apply(ctx context.Context, option []string, mode Mode) (KeyScopes, []driver.AdminEntry, error) {
 	var entries []driver.AdminEntry
 	for _, kind := range option {
 		if err := rules.CheckKind(kind); err != nil {
 			return d, nil, misconfigured("cannot declare keys per caller: %v", err)
 		}
 		switch {
-		case slices.Contains(undo, kind):
+		case slices.Contains(mode.UndoKeysPerCaller, kind):
 			return d, nil, misconfigured("%s is in both --keys-per-caller and --no-keys-per-caller; keep one", kind)
 		case kind == driver.NoOtherKinds || kind == rules.KindHTTPRequest || slices.Contains(d.PerCaller, kind):
 			continue
 		// An application would otherwise repeat the mistake at its next start.
-		case slices.Contains(d.Undone, kind) && !isOperator:
+		case slices.Contains(d.Undone, kind) && !mode.ByOperator:
 			return d, nil, misconfigured("an operator has undone the keys per caller of the kind %s, "+
 				"so remove it from KeysPerCaller; only if each caller must run the action separately, "+
 				"run pawl migrate --keys-per-caller %[1]s", kind)
@@ -64,7 +49,7 @@ func (d KeyScopes) Apply(ctx context.Context, option []string) (KeyScopes, []dri
 		d = KeyScopes{PerCaller: with(d.PerCaller, kind), Undone: without(d.Undone, kind)}
 		entries = append(entries, auditlog.KeysPerCallerEntry(ctx, kind, true))
 	}
-	for _, kind := range undo {
+	for _, kind := range mode.UndoKeysPerCaller {
 		switch {
 		case slices.Contains(d.Undone, kind):
 			continue

@@ -51,10 +51,10 @@ func WarnGrantCutoff(ctx context.Context, log *slog.Logger, e driver.Epoch) {
 		"issued_before", e.Since.UTC().Format(time.RFC3339Nano))
 }
 
-// ReportOutdated adds to f that the store needs a migration, for which advice is the step. It is a problem only if ctx
-// forbids the migration, because opening the store otherwise runs it.
-func ReportOutdated(ctx context.Context, f *driver.Facts, advice string) {
-	if MayMigrate(ctx) {
+// ReportOutdated adds to f that the store needs a migration, for which advice is the step. It is a problem only if the
+// mode forbids the migration, because opening the store otherwise runs it.
+func (m Mode) ReportOutdated(f *driver.Facts, advice string) {
+	if !m.NoMigration {
 		f.Warnings = append(f.Warnings, OutdatedMessage(advice))
 		return
 	}

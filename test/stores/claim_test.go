@@ -75,15 +75,19 @@ func wantUsedByOther(t *testing.T, err error) {
 	}
 }
 
-// declare opens the store at url with the option KeysPerCaller, as another instance would, and migrates it.
 func declare(ctx context.Context, url string, kinds ...string) error {
+	return declareInMode(ctx, url, storekit.Mode{}, kinds...)
+}
+
+func declareInMode(ctx context.Context, url string, mode storekit.Mode, kinds ...string) error {
 	if path, isSQLite := strings.CutPrefix(url, "sqlite:"); isSQLite {
-		return sqlitestore.Migrate(ctx, path, &sqlitestore.Options{KeysPerCaller: kinds})
+		return sqlitestore.Migrate(ctx, path, storekit.WithMode(&sqlitestore.Options{KeysPerCaller: kinds}, mode))
 	}
 	if strings.HasPrefix(url, "mongodb") {
-		return mongostore.Migrate(ctx, url, &mongostore.Options{KeysPerCaller: kinds, Logger: discardLogger()})
+		options := &mongostore.Options{KeysPerCaller: kinds, Logger: discardLogger()}
+		return mongostore.Migrate(ctx, url, storekit.WithMode(options, mode))
 	}
-	return pgstore.Migrate(ctx, url, &pgstore.Options{KeysPerCaller: kinds})
+	return pgstore.Migrate(ctx, url, storekit.WithMode(&pgstore.Options{KeysPerCaller: kinds}, mode))
 }
 
 func everyEngine() []enginetest.Engine { return append(enginetest.Durable(), enginetest.Memory) }
@@ -207,7 +211,8 @@ func TestRunningInstanceFollowsADeclarationAndItsUndo(t *testing.T) { // [A19, A
 			t.Errorf("the declared kinds are %q", kinds)
 		}
 
-		must.Succeed(t, declare(storekit.ByOperator(t.Context(), []string{"payout"}), url))
+		undo := storekit.Mode{ByOperator: true, UndoKeysPerCaller: []string{"payout"}}
+		must.Succeed(t, declareInMode(t.Context(), url, undo))
 		calls := p.calls.Load()
 		for _, order := range []string{"before", "during", "erased"} {
 			p.wantUsedByOther(t, "push", order)
@@ -225,7 +230,7 @@ func TestRunningInstanceFollowsADeclarationAndItsUndo(t *testing.T) { // [A19, A
 		if err := declare(t.Context(), url, "payout"); !errors.Is(err, pawl.ErrMisconfigured) {
 			t.Errorf("after the undo, the option returns %v", err)
 		}
-		must.Succeed(t, declare(storekit.ByOperator(t.Context(), nil), url, "payout"))
+		must.Succeed(t, declareInMode(t.Context(), url, storekit.Mode{ByOperator: true}, "payout"))
 		must.Succeed(t, declare(t.Context(), url, "payout"))
 		var changes []string
 		for _, e := range must.Value(store.AdminLog(t.Context(), driver.AdminFilter{})).Items {
