@@ -147,7 +147,7 @@ func (s *Store) doubtStaleFailures(ctx context.Context) error {
 			return err
 		}
 		_, err = s.swapRows(ctx, rows, func(r *row, _ view) bool {
-			r.Operation.Permits += driver.ManyPermits
+			rules.AssumeLostCalls(r.Operation)
 			return true
 		})
 		if err != nil {

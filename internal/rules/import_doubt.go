@@ -18,7 +18,7 @@ func (c *changeBuilder) doubtEnding(l Listed, stored driver.Operation) {
 		agrees = l.sharesOutcome(stored) && !l.NotUnsent
 	}
 	if NewIDSafe(c.next) && (!agrees || l.NotSafe) {
-		assumeLostCalls(&c.next)
+		AssumeLostCalls(&c.next)
 		c.write = true
 	}
 }

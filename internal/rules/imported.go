@@ -3,7 +3,6 @@ package rules
 import (
 	"bytes"
 	"crypto/sha256"
-	"time"
 
 	"github.com/pawl-go/pawl/driver"
 )
@@ -12,31 +11,12 @@ import (
 // details, or its caller. This file compares requests and observations with what such an operation does have [U2].
 
 // IsImported reports whether an import added op. This store has permitted no call for it.
-func IsImported(op driver.Operation) bool {
-	marker := op.CallBy.Unix()
-	return marker == callByOfExport || marker == callByOfRuledOutExport || lacksStartTime(op)
-}
-
-// lacksStartTime reports whether op.CreatedAt is only the time of an import, which came after the action's calls.
-func lacksStartTime(op driver.Operation) bool {
-	marker := op.CallBy.Unix()
-	return marker == callByOfList || marker == callByOfRuledOutList
-}
+func IsImported(op driver.Operation) bool { return readImportMarker(op).isImported }
 
 // isUnprovenImport reports whether an import added op, and nothing has ruled out the effect of its lost calls since.
 func isUnprovenImport(op driver.Operation) bool {
-	marker := op.CallBy.Unix()
-	return marker == callByOfExport || marker == callByOfList
-}
-
-// markImportProven makes [isUnprovenImport] false.
-func markImportProven(op *driver.Operation) {
-	switch op.CallBy.Unix() {
-	case callByOfExport:
-		op.CallBy = time.Unix(callByOfRuledOutExport, 0)
-	case callByOfList:
-		op.CallBy = time.Unix(callByOfRuledOutList, 0)
-	}
+	marker := readImportMarker(op)
+	return marker.isImported && !marker.isRuledOut
 }
 
 // storeAsIncomplete gives op the form of an erased operation, with zeros for the hash of each part that it lacks.
@@ -44,7 +24,7 @@ func markImportProven(op *driver.Operation) {
 func storeAsIncomplete(secret [32]byte, op *driver.Operation, claim []byte) {
 	op.Erased = RequestHashes(secret, op.Use, op.Intent, op.Caller)
 	if op.Use.Name == "" {
-		op.Erased = append(op.Erased, claim...) // [A19]
+		op.Erased = appendClaim(op.Erased, claim)
 	}
 	for part, isMissing := range []bool{
 		erasedUse:      op.Use.Name == "",
