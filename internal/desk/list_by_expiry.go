@@ -48,8 +48,8 @@ func parseExpiryCursor(cursor string) (expiryKey, error) {
 // An expiryItem is a pending request that is being sorted by expiry.
 type expiryItem struct {
 	expiryKey
-	toolCall bool
-	known    driver.Known // zero if the details exceed maxCachedDetailsSize
+	isOrdered bool
+	known     driver.Known // zero if the details exceed maxCachedDetailsSize
 }
 
 // fillByExpiry fills a page with pending requests, earliest deadline first, and returns their counts. No index covers
@@ -64,7 +64,7 @@ func (d *Desk) fillByExpiry(ctx context.Context, query listQuery, page *pageBuil
 		req := known.Request
 		item := expiryItem{
 			expiryKey: expiryKey{due: req.AnswerBy, askedAt: req.AskedAt, id: req.ID},
-			toolCall:  rules.IsToolKind(req.Intent.Kind),
+			isOrdered: rules.TraitsOf(req.Intent.Kind).IsOrdered,
 		}
 		if len(req.Intent.Details) <= maxCachedDetailsSize {
 			item.known = known
@@ -98,12 +98,12 @@ func (d *Desk) fillByExpiry(ctx context.Context, query listQuery, page *pageBuil
 
 // sortByExpiry sorts a newest-first queue by deadline, earliest first.
 //
-// A tool call can depend on an earlier one, so tool calls must stay in submission order. Each one therefore inherits
-// the deadline of any later tool call that expires sooner.
+// The requests of ordered kinds must stay in submission order. Each one therefore inherits the deadline of any later
+// one that expires sooner.
 func sortByExpiry(queue []expiryItem) {
-	var due time.Time // the earliest deadline among the tool calls visited so far
+	var due time.Time // the earliest deadline among the ordered requests visited so far
 	for i, item := range queue {
-		if !item.toolCall {
+		if !item.isOrdered {
 			continue
 		}
 		if due.IsZero() || item.due.Before(due) {

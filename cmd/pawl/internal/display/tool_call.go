@@ -46,7 +46,7 @@ const continuationPrefix = "  ... "
 // toolCallView shows a call's source, arguments, diffs, and warnings, in that order. If they don't fit on the screen,
 // the long texts move to the top, and then long diffs, so that they can't push the other arguments out of view.
 func toolCallView(r approvals.Review, call toolCall, width int) string {
-	warnings, directory, fingerprint := splitOrigin(r.Why)
+	warnings, directory, fingerprint := toolcall.SplitOrigin(r.Why)
 	rows := toolCallRows(r, call, strings.TrimSpace(cmp.Or(r.Directory, directory)+" "+fingerprint))
 	indent := max(labelWidth(rows), len("argument  "))
 	head := formatRows(rows, indent, width)
@@ -68,18 +68,6 @@ func toolCallView(r approvals.Review, call toolCall, width int) string {
 		return split.texts.String() + diffs + "\n" + head + split.rows.String() + tail
 	}
 	return split.texts.String() + head + split.rows.String() + diffs + tail
-}
-
-// originPattern matches a Why that ends with the origin that pawl mcp appends.
-var originPattern = regexp.MustCompile(`(?s)^(.*)Asked through pawl mcp (?:in (.*) )?(\(\w+ [0-9a-f]{8}\))\.$`)
-
-// splitOrigin separates the proxy's warnings from the origin in a tool call's Why. The fingerprint tells proxies
-// with different settings apart, and looks like "(environment 1a2b3c4d)" or "(headers 1a2b3c4d)".
-func splitOrigin(why string) (warnings, directory, fingerprint string) {
-	if m := originPattern.FindStringSubmatch(why); m != nil {
-		return m[1], m[2], m[3]
-	}
-	return why, "", ""
 }
 
 // toolCallRows returns the fields above a call's arguments. It omits those that the view shows elsewhere, and

@@ -1,14 +1,15 @@
-package desk
+package toolrecord
 
 import (
 	"testing"
 	"time"
 
 	"github.com/pawl-go/pawl/driver"
+	"github.com/pawl-go/pawl/timings"
 )
 
 func TestCancellationIsRecordedOnceAndOnlyBeforeTheCallEnds(t *testing.T) {
-	d, now := newDesk(t, Rule{}), time.Now()
+	store, now := &driver.Identity{Timings: timings.Timings{}.Filled()}, time.Now()
 	waiting := driver.Request{AnswerBy: now.Add(time.Hour)}
 	approved, canceled, exited := waiting, waiting, waiting
 	approved.ApprovedAt = now
@@ -27,7 +28,7 @@ func TestCancellationIsRecordedOnceAndOnlyBeforeTheCallEnds(t *testing.T) {
 	} {
 		c.known.Now = now
 		for isExit, want := range map[bool]bool{false: c.onCancel, true: c.onExit} {
-			if written := d.markCanceled(c.known, isExit).Request != nil; written != want {
+			if written := markCanceled(store, c.known, isExit).Request != nil; written != want {
 				t.Errorf("%s request, exit=%t: written is %t", name, isExit, written)
 			}
 		}

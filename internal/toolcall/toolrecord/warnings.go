@@ -1,4 +1,4 @@
-package desk
+package toolrecord
 
 import (
 	"cmp"
@@ -29,10 +29,20 @@ const (
 	maxExcerptChars = 100
 )
 
-// buildCallWarnings returns the warnings for the approver of a pending tool call. They cover the caller's calls to all
-// MCP servers, but name only those that the user can read [S1].
-func (d *Desk) buildCallWarnings(ctx context.Context, user User, call *driver.Request) ([]string, error) {
-	others, err := d.readOtherCalls(ctx, call)
+// A Reviewer is a user who reads a pending request.
+type Reviewer struct {
+	Store    driver.Store
+	Identity *driver.Identity
+	CanRead  func(driver.Known) bool
+}
+
+// Warnings returns the warnings about a pending tool call, or nil for another kind. They cover the caller's calls to
+// all MCP servers, but name only those that the user can read [S1].
+func (r Reviewer) Warnings(ctx context.Context, call *driver.Request) ([]string, error) {
+	if !rules.IsToolKind(call.Intent.Kind) {
+		return nil, nil
+	}
+	others, err := r.readOtherCalls(ctx, call)
 	if err != nil {
 		return nil, err
 	}
@@ -43,15 +53,15 @@ func (d *Desk) buildCallWarnings(ctx context.Context, user User, call *driver.Re
 		if i == 0 {
 			subject = "The agent's previous call "
 		}
-		warnings = append(warnings, subject+d.describeCall(user, failure))
+		warnings = append(warnings, subject+r.describeCall(failure))
 	}
 	if same := others.sameButForKey(call); len(same) > 0 {
 		warnings = append(warnings, "This call differs only in its idempotency key from a call that "+
-			d.describeCall(user, slices.MaxFunc(same, compareRequestTimes)))
+			r.describeCall(slices.MaxFunc(same, compareRequestTimes)))
 	}
 	overtaken := others.overtakenBy(call)
 	for _, other := range overtaken[:min(len(overtaken), maxCallsShown)] {
-		warnings = append(warnings, "This call can run before a call that "+d.describeCall(user, other))
+		warnings = append(warnings, "This call can run before a call that "+r.describeCall(other))
 	}
 	if more := len(overtaken) - maxCallsShown; more > 0 {
 		warnings = append(warnings, fmt.Sprintf("This call can also run before %d more.", more))
@@ -73,13 +83,13 @@ type otherCalls struct {
 
 // readOtherCalls reads the caller's pending, approved, and newest requests. The stages are in the order in which a
 // request passes through them, so that one that advances meanwhile is still found.
-func (d *Desk) readOtherCalls(ctx context.Context, call *driver.Request) (otherCalls, error) {
+func (r Reviewer) readOtherCalls(ctx context.Context, call *driver.Request) (otherCalls, error) {
 	const anyStage driver.Stage = 0
 	found := map[driver.OperationID]driver.Known{}
 	hasOlder := map[driver.Stage]bool{}
 	for _, stage := range []driver.Stage{driver.StageWaiting, driver.StageApproved, anyStage} {
 		filter := driver.RequestFilter{Stage: stage, Principals: []string{call.For.Principal}, Limit: maxCallsRead}
-		page, err := d.store.Requests(ctx, filter)
+		page, err := r.Store.Requests(ctx, filter)
 		if err != nil {
 			return otherCalls{}, err
 		}
@@ -91,7 +101,7 @@ func (d *Desk) readOtherCalls(ctx context.Context, call *driver.Request) (otherC
 			}
 		}
 	}
-	calls := d.classifyCalls(slices.SortedFunc(maps.Values(found), compareRequestTimes))
+	calls := r.classifyCalls(slices.SortedFunc(maps.Values(found), compareRequestTimes))
 	hasEndedCall := len(found) > len(calls.open)
 	calls.incomplete = hasOlder[driver.StageWaiting] || hasOlder[driver.StageApproved] ||
 		hasOlder[anyStage] && !hasEndedCall
@@ -99,12 +109,12 @@ func (d *Desk) readOtherCalls(ctx context.Context, call *driver.Request) (otherC
 }
 
 // classifyCalls takes a caller's calls, oldest request first.
-func (d *Desk) classifyCalls(all []driver.Known) (calls otherCalls) {
+func (r Reviewer) classifyCalls(all []driver.Known) (calls otherCalls) {
 	for _, known := range all {
 		switch {
-		case d.isOpenCall(known):
+		case r.isOpenCall(known):
 			calls.open = append(calls.open, known)
-		case d.statusOf(known) == driver.Succeeded.String():
+		case rules.RequestStatus(r.Identity, known) == driver.Succeeded.String():
 			calls.succeeded = append(calls.succeeded, known)
 		case known.Operation != nil && rules.ReasonOf(*known.Operation).Cause == reasons.ToolWithdrawn:
 			// The approver needs the failure that made Pawl withdraw it.
@@ -176,11 +186,12 @@ func (calls otherCalls) overtakenBy(call *driver.Request) (overtaken []driver.Kn
 }
 
 func compareRequestTimes(a, b driver.Known) int {
-	return rules.NewestFirst(positionOf(b), positionOf(a))
+	position := func(req *driver.Request) driver.Position { return driver.Position{At: req.AskedAt, ID: req.ID} }
+	return rules.NewestFirst(position(b.Request), position(a.Request))
 }
 
-func (d *Desk) isOpenCall(known driver.Known) bool {
-	status := d.statusOf(known)
+func (r Reviewer) isOpenCall(known driver.Known) bool {
+	status := rules.RequestStatus(r.Identity, known)
 	return status == rules.RequestWaiting || status == rules.RequestApproved ||
 		known.Operation != nil && known.Operation.Status.Open()
 }
@@ -200,21 +211,21 @@ func endOfCall(known driver.Known) time.Time {
 	case op.Status == driver.Revoked || op.Status == driver.Succeeded:
 		return op.SettledAt
 	default:
-		return rules.ToolEndedAt(*op)
+		return EndedAt(*op)
 	}
 }
 
 // describeCall returns a call's state, and, if the user can read it, its ID, its arguments, and any reason.
-func (d *Desk) describeCall(user User, known driver.Known) string {
+func (r Reviewer) describeCall(known driver.Known) string {
 	const layout = "2006-01-02 15:04 UTC"
-	text := d.describeCallState(known)
+	text := r.describeCallState(known)
 	switch exitedAt := known.Request.ExitedAt; {
-	case !d.isOpenCall(known):
+	case !r.isOpenCall(known):
 		text += " (" + endOfCall(known).UTC().Format(layout) + ")"
 	case !exitedAt.IsZero():
 		text += " (its agent exited at " + exitedAt.UTC().Format(layout) + ")"
 	}
-	if !d.canRead(user, known) {
+	if !r.CanRead(known) {
 		return text + ". You can't read that call."
 	}
 	req := known.Request
@@ -225,8 +236,8 @@ func (d *Desk) describeCall(user User, known driver.Known) string {
 	return lookalike.Reveal(text + ".")
 }
 
-func (d *Desk) describeCallState(known driver.Known) string {
-	switch status := d.statusOf(known); status {
+func (r Reviewer) describeCallState(known driver.Known) string {
+	switch status := rules.RequestStatus(r.Identity, known); status {
 	case rules.RequestWaiting:
 		return "is awaiting approval"
 	case rules.RequestApproved:
