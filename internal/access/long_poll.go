@@ -52,7 +52,7 @@ func (s *Session) WaitForTasks(ctx context.Context, kinds []string, p WaitOption
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Limit)
 	defer cancel()
-	ready, err := s.gates.taskGate.AwaitTasks(ctx, kinds, p.Stop)
+	ready, err := s.gates.tasks.AwaitTasks(ctx, kinds, p.Stop)
 	return api.Readiness{Ready: ready}, err
 }
 

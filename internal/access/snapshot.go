@@ -14,7 +14,7 @@ import (
 // For reloads, see [desk.Desk.Snapshot].
 func (g Gates) Snapshot(reloads desk.Reloads) *Gates {
 	g.gate = g.gate.Snapshot()
-	g.taskGate = g.taskGate.Snapshot()
+	g.tasks = g.tasks.Snapshot()
 	g.desk = g.desk.Snapshot(reloads)
 	return &g
 }

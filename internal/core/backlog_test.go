@@ -92,8 +92,8 @@ func (b *backlog) submit(tenant string, from, to int) {
 }
 
 // newServer returns a gate that starts nothing itself, and leaves approved actions to workers. The caller closes it.
-func (b *backlog) newServer() *core.Gate {
-	return must.Value(core.New(b.t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
+func (b *backlog) newServer() taskGate {
+	return must.Value(newTaskGate(b.t.Context(), b, core.Config{Passive: true, Quiet: true}, nil))
 }
 
 func TestOldestApprovedActionsStartFirst(t *testing.T) { // [Q9]
@@ -139,7 +139,7 @@ func TestWorkersGetTheOldestActionsThatNobodyHasStarted(t *testing.T) { // [Q9]
 	b := newBacklog(t, approvals.Rule{Free: true})
 	b.submit("", 0, 300)
 	b.clock.Advance(time.Minute)
-	var servers [2]*core.Gate
+	var servers [2]taskGate
 	for i := range servers {
 		servers[i] = b.newServer()
 		defer servers[i].Close()

@@ -11,7 +11,7 @@ import (
 // This file chooses between an escalation and "maybe done" for an operation whose outcome can't be determined [G11].
 
 // IsBestEffort reports whether the gate's handler or configuration declares that for kind.
-func (g *Gate) IsBestEffort(kind string) bool { return g.taskHandler(kind).Timings.BestEffort }
+func (g *Gate) IsBestEffort(kind string) bool { return g.handlerOf(kind).Timings.BestEffort }
 
 // giveUp returns the change for an owner that can't determine op's outcome. A best-effort kind escalates only during an
 // outage, so that an operator learns of that, but not of each lost response.
@@ -26,7 +26,7 @@ func (h *handler) giveUp(
 
 // recordGivingUp emits the event of an operation that has just escalated, or ended as maybe done.
 func (g *Gate) recordGivingUp(ctx context.Context, op driver.Operation, elapsed time.Duration) {
-	if h := g.taskHandler(op.Intent.Kind); h.Timings.BestEffort {
+	if h := g.handlerOf(op.Intent.Kind); h.Timings.BestEffort {
 		h.breaker.recordLoss()
 	}
 	if !rules.IsMaybeDone(op) {
@@ -38,15 +38,4 @@ func (g *Gate) recordGivingUp(ctx context.Context, op driver.Operation, elapsed 
 		g.log.WarnContext(ctx, "pawl: a best-effort action has ended as maybe done, because its response was lost",
 			"kind", op.Intent.Kind, "operation", op.ID.String())
 	}
-}
-
-// warnOfUndeclaredBestEffort logs one warning if a worker has escalated a key of a best-effort kind without declaring
-// that too.
-func (g *Gate) warnOfUndeclaredBestEffort(ctx context.Context, op driver.Operation) {
-	h := g.taskHandler(op.Intent.Kind)
-	if !h.Timings.BestEffort || !op.Use.IsKey() || g.quiet || h.hasWarnedOfWorker.Swap(true) {
-		return
-	}
-	g.log.WarnContext(ctx, "pawl: the kind has best_effort, but a worker's action doesn't, so its unknown outcomes "+
-		"still escalate; declare it in the action too", "kind", h.Kind)
 }

@@ -72,20 +72,6 @@ func ExplainPending(err, callErr error) error {
 	return err
 }
 
-// recordTaskCall emits the event of a call that a worker has reported. op is the operation before that report.
-func (g *Gate) recordTaskCall(ctx context.Context, op *driver.Operation, outcome rules.Outcome, now time.Time) {
-	event := Event{
-		Type: EventCall, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status,
-		Elapsed: max(now.Sub(op.OwnedSince), 0), // an estimate, because a report has no duration
-	}
-	if !outcome.IsAnswer() { // its reason can have a provider's text [S2]
-		event.Err = driver.Errorf(driver.ErrUnavailable,
-			"a worker reported its call as %s; pawl history shows the reason", outcome.Type)
-	}
-	g.emitEvent(ctx, event)
-	g.countCall(ctx, op, outcome, now)
-}
-
 // recordTakeover emits the event of a takeover, and that of the previous owner's call if it was never reported.
 func (g *Gate) recordTakeover(ctx context.Context, op driver.Operation) {
 	event := Event{Type: EventTakeover, Operation: op.ID, Kind: op.Intent.Kind, Status: op.Status}

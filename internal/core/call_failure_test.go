@@ -72,7 +72,7 @@ func TestErrorSaysHowTheHandlerEnded(t *testing.T) { // [S2]
 // A workerFixture plays the workers of a passive gate.
 type workerFixture struct {
 	*fixture
-	gate *core.Gate
+	gate taskGate
 }
 
 func (w *fixture) serveTasks(kind timings.Kind) workerFixture {
@@ -80,7 +80,8 @@ func (w *fixture) serveTasks(kind timings.Kind) workerFixture {
 	config.OnEvent = func(ctx context.Context, e core.Event) {
 		w.onEvent(ctx, pawl.Event{Type: pawl.EventType(e.Type), Status: pawl.Status(e.Status.String()), Err: e.Err})
 	}
-	gate := must.Value(core.New(w.Context(), w.store, config, []core.Handler{{Kind: "credit.create", Timings: kind}}))
+	handlers := []core.Handler{{Kind: "credit.create", Timings: kind}}
+	gate := must.Value(newTaskGate(w.Context(), w.store, config, handlers))
 	w.Cleanup(func() { w.must(gate.Close()) })
 	return workerFixture{fixture: w, gate: gate}
 }

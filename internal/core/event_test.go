@@ -19,7 +19,7 @@ func TestTaskCallsEmitEvents(t *testing.T) {
 	store, err := memstore.New(&memstore.Options{Now: func() time.Time { return o.now }})
 	must.Succeed(o, err)
 	var events []string
-	o.Gate, err = core.New(t.Context(), store, core.Config{
+	o.taskGate, err = newTaskGate(t.Context(), store, core.Config{
 		Passive: true,
 		Logger:  slog.New(slog.DiscardHandler),
 		OnEvent: func(_ context.Context, e core.Event) {

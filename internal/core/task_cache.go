@@ -10,7 +10,7 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// A taskCache holds the rows that this gate recently inserted for tasks (operations that external workers perform), so
+// A taskCache holds the rows that this process recently inserted for tasks (operations that external workers perform), so
 // that a worker's success can be saved without reading the row first. It is lock-free and direct-mapped. Evicted or
 // stale entries are harmless, because the store's update is conditional on the current row.
 type taskCache [4096]atomic.Pointer[cachedTask]
@@ -57,20 +57,20 @@ func (s *taskCache) take(ownership rules.Owner) *cachedTask {
 // reportCachedTask saves the success of a cached task with one conditional update. It returns the zero Operation and a
 // nil error if the caller must use the locking path instead. That includes all other outcomes, because the reason saved
 // with them depends on the current row, which may hold a provider ID [G7].
-func (g *Gate) reportCachedTask(
+func (ts *Tasks) reportCachedTask(
 	ctx context.Context, ownership rules.Owner, outcome rules.Outcome,
 ) (driver.Operation, error) {
-	op := g.taskCache.take(ownership)
+	op := ts.cache.take(ownership)
 	if op == nil || outcome.Type != rules.OutcomeSucceeded ||
-		!g.limits.Allow(op.Caller.Tenant, op.Intent.Kind, op.Use.Issuer) {
+		!ts.gate.limits.Allow(op.Caller.Tenant, op.Intent.Kind, op.Use.Issuer) {
 		return driver.Operation{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.writeTimeout())
+	ctx, cancel := context.WithTimeout(ctx, ts.gate.writeTimeout())
 	defer cancel()
-	first := owner{gate: g, ownership: ownership, op: op.Operation}
+	first := owner{gate: ts.gate, ownership: ownership, op: op.Operation}
 	saved, err := first.saveOutcomeFast(ctx, outcome, 0)
 	if saved.ID == op.ID {
-		g.recordTaskCall(ctx, &op.Operation, outcome, op.OwnedSince.Add(op.age.Elapsed()))
+		ts.recordTaskCall(ctx, &op.Operation, outcome, op.OwnedSince.Add(op.age.Elapsed()))
 	}
 	return saved, err
 }

@@ -45,9 +45,9 @@ func TestOnlyCachedTaskSuccessSkipsRowLock(t *testing.T) {
 			memory, err := memstore.New(nil)
 			must.Succeed(o, err)
 			store := &lockCountingStore{Store: memory}
-			o.Gate, err = core.New(t.Context(), store, core.Config{Passive: true}, nil)
+			o.taskGate, err = newTaskGate(t.Context(), store, core.Config{Passive: true}, nil)
 			must.Succeed(o, err)
-			other, err := core.New(t.Context(), memory, core.Config{Passive: true}, nil)
+			other, err := newTaskGate(t.Context(), memory, core.Config{Passive: true}, nil)
 			must.Succeed(o, err)
 
 			request := creditRequest
@@ -80,7 +80,7 @@ func TestOnlyCachedTaskSuccessSkipsRowLock(t *testing.T) {
 func TestFastTaskReportRespectsGateLimits(t *testing.T) {
 	o := newTaskFixture(t)
 	task := o.admit(true)
-	_, err := o.Within(rules.Limits{Kinds: []string{"another"}}).
+	_, err := o.Tasks.Within(rules.Limits{Kinds: []string{"another"}}).
 		ReportTask(t.Context(), task.Token, rules.Outcome{Type: rules.OutcomeSucceeded})
 	if driver.ClassOf(err) != driver.ErrNotFound {
 		t.Errorf("the error is %v, want ErrNotFound", err)

@@ -15,7 +15,7 @@ import (
 const originalAttempt = "original"
 
 // admitInEarlierSession admits the task of an approved action. It returns the same request from a new session.
-func admitInEarlierSession(t *testing.T, withPermit bool) (*core.Gate, core.Task, core.Request) {
+func admitInEarlierSession(t *testing.T, withPermit bool) (*core.Tasks, core.Task, core.Request) {
 	t.Helper()
 	ctx := t.Context()
 	gate := must.Value(pawl.New(ctx, must.Value(memstore.New(nil)), &pawl.Config{Passive: true}))
@@ -27,10 +27,11 @@ func admitInEarlierSession(t *testing.T, withPermit bool) (*core.Gate, core.Task
 		Under:  core.Under{Type: core.UnderGrant, Name: "ticket-1"},
 		Caller: driver.Caller{Principal: "alice", Generation: "monday"},
 	}
-	task, _, err := core.Unwrap(gate).AdmitTask(ctx, request, withPermit, originalAttempt)
+	tasks := core.NewTasks(core.Unwrap(gate))
+	task, _, err := tasks.AdmitTask(ctx, request, withPermit, originalAttempt)
 	must.Succeed(t, err)
 	request.Caller.Generation = "tuesday"
-	return core.Unwrap(gate), task, request
+	return tasks, task, request
 }
 
 // Existing clients would retry a reclaim's ErrNotConfirmed without end.
