@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._clock import Stopwatch
-from ._errors import Unavailable
+from ._errors import Misconfigured, Unavailable
 from ._fork import track_function
 from ._session import Session
 
@@ -243,3 +243,17 @@ def _close_django_connections() -> None:
     if db := sys.modules.get("django.db"):
         with contextlib.suppress(Exception):  # the function's outcome must still be reported
             db.connections.close_all()
+
+
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def sync_caller(session: Callable[[], Session], method: str, needs_loop: bool = False) -> SyncCaller:
+    """Returns the caller for a blocking method. Raises Misconfigured if it would block a loop that the action needs."""
+    if needs_loop and running_loop():
+        raise Misconfigured(f"{method}() would block the event loop that the action needs; use {method}_async()")
+    return SyncCaller(session())

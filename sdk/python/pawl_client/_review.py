@@ -6,7 +6,7 @@ import unicodedata
 from dataclasses import dataclass
 from typing import Any
 
-from . import _result
+from . import _translate
 from ._json import JSON
 from ._result import Result
 
@@ -75,7 +75,7 @@ def to_review(body: JSON, link: str | None) -> Review:
         warnings=warnings,
         seen=body.get("seen"),
         note=None if is_duplicate else body.get("note"),
-        result=_result.from_review(body, link),
+        result=_translate.from_review(body, link),
     )
 
 

@@ -7,7 +7,7 @@ from decimal import Decimal
 from enum import Enum
 from types import SimpleNamespace
 
-from pawl_client._result import from_operation
+from pawl_client._translate import from_operation
 
 from .support import ServerTestCase, once
 

@@ -1,6 +1,6 @@
 // The one way in which pawl-client/testing reaches into a client.
 
-import type { Action } from "./client.js";
+import type { Action } from "./action.js";
 import type { Address } from "./http.js";
 import type { Details } from "./json.js";
 

@@ -1,7 +1,8 @@
 // The public Review and Page types, and their construction from the server's approval requests.
 
 import type { Details } from "./json.js";
-import { fromReview, type Review as RequestBody, type Result } from "./result.js";
+import type { Review as RequestBody, Result } from "./result.js";
+import { fromReview } from "./translate.js";
 
 /**
  * An approval request, as one user sees it.

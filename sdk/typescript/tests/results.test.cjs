@@ -3,7 +3,7 @@
 const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
-const { decodeResult, fromOperation } = require("../dist/result.js");
+const { decodeResult, fromOperation } = require("../dist/translate.js");
 const { action, alice, useServer } = require("./support.cjs");
 
 useServer();
