@@ -1,6 +1,6 @@
 // Command rates measures the throughput of one version of Pawl. It also compiles with the baseline.
 //
-//	rates DSN|URI|sqlite:PATH key|revision|key-and-rule|auto|approver|duplicate
+//	rates DSN|URI|sqlite:PATH key|retry|revision|key-and-rule|auto|approver|duplicate
 //
 // The second argument selects the workload. Each input line has a number of concurrent callers, and a number of
 // actions. The command runs them, and prints the actions per second, and each action's allocations and bytes.
@@ -56,7 +56,7 @@ func main() {
 	check(err)
 	var desk *approvals.Desk
 	switch workload {
-	case "key", "revision":
+	case "key", "retry", "revision":
 	case "key-and-rule":
 		_, err = approvals.New(ctx, gate, approvals.Rule{Kind: "other"})
 	default:
@@ -113,6 +113,9 @@ func open(ctx context.Context, url string) (driver.Store, error) {
 // runAction runs action number n for one of a thousand requesters. If desk is nil, it uses an idempotency key instead
 // of requesting approval.
 func runAction(ctx context.Context, gate *pawl.Gate, desk *approvals.Desk, n int64, workload string) error {
+	if workload == "retry" { // after the first thousand actions, each one is a duplicate
+		n %= 1000
+	}
 	id := fmt.Sprint("ticket-", n)
 	r := pawl.Request{
 		Under:  pawl.Key(id),
