@@ -39,6 +39,7 @@ func rules() []rule {
 		{"cases", "name a test TestCase_CA1_… or a subtest \"C-A1 …\", as in testdata/cases.txt", checkCases},
 		{"stored text", "compare the constant with its literal text in format_test.go", checkStoredText},
 		{"reasons", "read a field of reasons.Parse, and write one with Reason.Encode", checkReasons},
+		{"confined names", "use a reader in rules/markers.go, rules.TraitsOf, package toolrecord, or storekit.Mode", forEachGoFile(checkConfinedNames)},
 		{"unpublished", "start from a clone, or use a relative link", unpublishedAddresses},
 	}
 }
@@ -76,6 +77,13 @@ func TestRulesFindViolations(t *testing.T) {
 		{"reasons", "a.py", `reason.startswith("it is held")`, `a.py: it has the marker "it is held"`},
 		{"reasons", "a_test.go", `var a = strings.HasPrefix(op.Reason, "it is held")`, ""},
 		{"stored text", "driver/a.go", `const reason = "held"`, ""},
+		{"confined names", "internal/core/a.go", `var a = op.Permits >= driver.ManyPermits`, "must not use ManyPermits"},
+		{"confined names", "internal/rules/a.go", `var a = by == settledAsMaybeDone`, "must not use settledAsMaybeDone"},
+		{"confined names", "internal/rules/markers.go", `var a = by == settledAsMaybeDone`, ""},
+		{"confined names", "internal/desk/a.go", `var a = rules.IsToolKind(kind)`, "must not use IsToolKind"},
+		{"confined names", "console/a.go", `var a = rules.IsToolKind(kind)`, ""},
+		{"confined names", "internal/storekit/a.go", `var a = context.WithValue(ctx, k, v)`, "must not use WithValue"},
+		{"imports", "internal/desk/a.go", `import "github.com/pawl-go/pawl/internal/toolcall"`, "must not import internal/toolcall"},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/timings"`, ""},
 		{"imports", "driver/a.go", `import "github.com/pawl-go/pawl/internal/core"`, "driver/a.go:2: driver must not import internal/core"},
 		{"imports", "driver/a_test.go", `import "github.com/pawl-go/pawl/internal/core"`, ""},
