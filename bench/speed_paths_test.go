@@ -47,7 +47,8 @@ func speedPaths() []speedPath {
 		},
 		{
 			name: "Optimistic approvals", file: "pgstore/consider.go",
-			text:  "s.requestWrites.submit(ctx, &rowRequest{outageClass: driver.ErrUnavailable, id: id, considerCall: c})",
+			text: "s.requestWrites.submit(ctx, " +
+				"&rowRequest{outageClass: driver.ErrUnavailable, id: id, considerCall: c})",
 			blank: "errBatchRejected",
 			cases: []speedCase{{linkLocal, "approver"}, {linkDistant, "approver"}},
 		},

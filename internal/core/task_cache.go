@@ -10,9 +10,9 @@ import (
 	"github.com/pawl-go/pawl/internal/wait"
 )
 
-// A taskCache holds the rows that this process recently inserted for tasks (operations that external workers perform), so
-// that a worker's success can be saved without reading the row first. It is lock-free and direct-mapped. Evicted or
-// stale entries are harmless, because the store's update is conditional on the current row.
+// A taskCache holds the rows that were recently inserted for tasks, so that a worker's success can be saved without
+// reading the row first. It is lock-free and direct-mapped. Evicted or stale entries are harmless, because the store's
+// update is conditional on the current row.
 type taskCache [4096]atomic.Pointer[cachedTask]
 
 // A cachedTask also has its age, because the conditional update doesn't return the store's time.

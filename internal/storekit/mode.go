@@ -1,6 +1,6 @@
 package storekit
 
-// A Mode says what a store may do while it opens. The zero value changes nothing in the store.
+// A Mode says what a store may do while it opens.
 //
 // Applications choose only the Purpose, by the function that they call. The pawl command sets the other fields, with
 // [WithMode].

@@ -29,7 +29,7 @@ func checkReasons(files []*file, report report) {
 			continue
 		}
 		for _, marker := range markers {
-			if strings.Contains(f.text, marker) {
+			if strings.Contains(f.text, marker) && f.path != "driver/record.go" { // it documents the stored forms
 				report(f.path, "it has the marker %q", marker)
 			}
 		}
