@@ -17,7 +17,7 @@ import (
 	"github.com/pawl-go/pawl/internal/testkit/releasedtest"
 )
 
-// A guideChange is one diff in the guide "Change an action".
+// A guideChange is one diff in the guide "Change an action", or in the file that it links to.
 type guideChange struct {
 	section  string
 	language string
@@ -69,7 +69,8 @@ func (c guideChange) source(t *testing.T, version int, template string) string {
 func TestChangeAnActionGuide(t *testing.T) {
 	t.Parallel()
 	s := requireTools(t)
-	page := read(t, "../../docs/guides/change-an-action.md") + read(t, "../../docs/guides/add-approval.md")
+	page := read(t, "../../docs/guides/change-an-action.md") + read(t, "../../docs/guides/add-approval.md") +
+		read(t, "testdata/change/diffs.txt")
 	changes := readGuideChanges(page)
 	if len(changes) != strings.Count(page, "```diff") {
 		t.Fatalf("only %d diffs name their language", len(changes))

@@ -1,4 +1,12 @@
-"""A LangGraph tool that waits for human approval and runs at most once."""
+"""A LangGraph tool that waits for human approval and runs at most once.
+
+Add it to a graph that uses State and a checkpointer. Start a turn with {"messages": [...], "user": name}. Several calls
+can be waiting, so resume with Command(resume={pause.id: True for pause in graph.get_state(config).interrupts}).
+
+The turn's ID is that of the model's message, so keep the messages in MessagesState, or use add_messages. If your model
+reuses message IDs, set message.id = None in the model's node, so that LangGraph generates one. Don't count the messages
+instead, because the count repeats when a history is trimmed.
+"""
 
 from langchain_core.tools import tool
 from langgraph.graph import MessagesState

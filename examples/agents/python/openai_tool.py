@@ -1,4 +1,13 @@
-"""A tool for the OpenAI Agents SDK that waits for human approval and runs at most once."""
+"""A tool for the OpenAI Agents SDK that waits for human approval and runs at most once.
+
+1. Give the agent the tool and hooks=DistinctCallIDs().
+2. Pass a Turn as the run's context, with a new ID for each run. Pass the same Turn when you resume.
+3. If a run has interruptions, save its state and the Turn. Call pending immediately to request approval, and then poll
+   it. When it returns an empty list, pass the state to Runner.run.
+
+pending runs an approved credit before the SDK calls the tool, so a tool guardrail can't stop it. Put such checks in the
+action instead.
+"""
 
 import asyncio
 from typing import TypedDict

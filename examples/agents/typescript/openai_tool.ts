@@ -1,4 +1,13 @@
 // A tool for the OpenAI Agents SDK that waits for human approval and runs at most once.
+//
+// 1. Wrap the agent's model in withDistinctCallIds. It looks for earlier IDs in the model's input, so trim the history
+//    only between runs.
+// 2. Create the tool with a Turn that has a new ID for each run. Use the same Turn when you resume.
+// 3. If a run has interruptions, save its state and the Turn. Call pending immediately to request approval, and then
+//    poll it. When it returns an empty list, run the agent with the state.
+//
+// pending runs an approved credit before the SDK calls the tool, so a tool guardrail can't stop it. Put such checks in
+// the action instead.
 
 import { type Agent, type AgentOutputItem, type Model, type ModelRequest, type RunState, tool } from "@openai/agents";
 import { type Result, Unavailable } from "pawl-client";

@@ -1,4 +1,10 @@
 // A tool for the Vercel AI SDK that waits for human approval and runs at most once.
+//
+// 1. Register the tool under the name "credit", and set its toolApproval to "user-approval".
+// 2. Save the user, the messages, and the SDK's approval requests, whose approvalId is the turn's ID.
+// 3. Only then call respond to request approval, and poll it until no call is waiting.
+//
+// If several calls in one model response share an ID, the SDK requests approval only for the last one.
 
 import { type ToolContent, tool } from "ai";
 import type { Result } from "pawl-client";
