@@ -23,8 +23,9 @@ import (
 // The Content-Type selects how it compares bodies:
 //   - Multipart bodies match if their parts have the same headers and bytes, in the same order. The boundary is
 //     ignored.
-//   - JSON bodies of up to 1 MiB match if they differ only in white space, field order, or the encoding of strings and
-//     numbers.
+//   - JSON bodies (application/json and *+json) of up to 1 MiB match if they differ only in white space, field order,
+//     or the encoding of strings and numbers. The encoding of numbers does matter if one doesn't fit in a float64, or
+//     the JSON is otherwise unusual.
 //   - All other bodies, including malformed ones, are compared byte by byte.
 //
 // Canonical reads r.Body, and returns an error only if reading fails.

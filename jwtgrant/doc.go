@@ -7,6 +7,8 @@
 //	gate, err := pawl.New(ctx, store, &pawl.Config{Verifier: verifier}, handlers...)
 //	token, err := gate.IssueToken(ctx, keys, approval)
 //
+// You can revoke such a grant without its token: pass a pawl.Grant with its ID and its Tenant to gate.Revoke.
+//
 // # Grants from other issuers
 //
 // Another service, written in any language, can also issue grants. Pass it to [NewVerifier] as an [Issuer]. In Go, that

@@ -64,7 +64,7 @@ func TestHiddenCatalog(t *testing.T) {
 	mustAdmit(t, s, keyedOp(s))
 }
 
-// TestPoolerResets is the advice of docs/reference/handlers.md for custom settings that Pawl can't see.
+// TestPoolerResets is the advice in doc.go for custom settings that Pawl can't see.
 func TestPoolerResets(t *testing.T) {
 	directAndPooled(t, pgtest.NewestVersion(t), func(t *testing.T, p, via *fixture) {
 		s := via.open(t, Options{}, "pool_max_conns=2")
@@ -86,7 +86,7 @@ func TestReloadDuringFunction(t *testing.T) {
 	wantError(t, execute(execFunc("SELECT 1 / (current_setting('work_mem') = '77kB')::int")), "")
 }
 
-// TestTriggerDefersAgain is the advice of docs/reference/handlers.md.
+// TestTriggerDefersAgain is the advice in doc.go.
 func TestTriggerDefersAgain(t *testing.T) {
 	p := newFixture(t, pgtest.SharedServer(t, pgtest.NewestVersion(t)).Database(t))
 	p.exec(t, `CREATE TABLE credits (); CREATE TABLE heads (id int PRIMARY KEY); CREATE TABLE lines (id int REFERENCES heads INITIALLY DEFERRED);

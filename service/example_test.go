@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 
 	"github.com/pawl-go/pawl"
 	"github.com/pawl-go/pawl/memstore"
@@ -25,6 +26,23 @@ type Billing struct{}
 func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, error) {
 	fmt.Println("billing: credit of", c.Intent.Amount)
 	return pawl.Succeeded("cr_1"), nil // with a provider, read its status, as package pawl's example does
+}
+
+// An application serves the whole API for its gate. The token has OnBehalf, so each request names its user.
+func ExampleNew() {
+	var gate *pawl.Gate // from pawl.New
+	tokens := service.Tokens{
+		service.HashToken(os.Getenv("SUPPORT_TOKEN")): {
+			Rights: []service.Right{service.Issue, service.Execute, service.OnBehalf},
+		},
+	}
+	api, err := service.New(context.Background(), gate, tokens.Authenticate, nil)
+	if err != nil {
+		panic(err)
+	}
+	server := api.Server()
+	server.Addr = ":8443"
+	panic(server.ListenAndServeTLS("cert.pem", "key.pem"))
 }
 
 // A supervisor approves a credit in one request, and an agent applies it in another. Both click twice, and

@@ -27,7 +27,7 @@ func (b *billingSystem) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.Lock()
 	defer b.Unlock()
 	status, body := http.StatusOK, any(map[string]any{"credits": b.credits})
-	credit := map[string]string{"id": "cr_1", "account": "A-1187"}
+	credit := map[string]string{"id": "cr_1", "status": "paid", "account": "A-1187"}
 	if r.Header.Get("Authorization") != "Bearer the-key-of-your-sandbox" {
 		status = http.StatusUnauthorized
 	} else if r.URL.Path == "/accounts/A-1187/credits" && json.NewDecoder(r.Body).Decode(&credit) == nil {

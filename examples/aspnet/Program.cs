@@ -1,5 +1,5 @@
 // An ASP.NET Core endpoint that credits an order once for each signed grant. docs/guides/other-languages.md explains
-// how to generate PawlClient.cs and run this example.
+// how to run this example, and generate-client.sh generates PawlClient.cs.
 
 using System.Diagnostics;
 using System.Globalization;

@@ -50,9 +50,9 @@ func TestASPNETExampleUsesAGrantOnce(t *testing.T) {
 		must.Succeed(t, os.MkdirAll(filepath.Join(clone, path.Dir(file)), 0o700))
 		copyFile(t, filepath.Join(clone, file), "../../"+file)
 	}
-	generate := manualBlock(t, "reference/http.md", "openapi2csclient")
+	generate := read(t, "../../examples/aspnet/generate-client.sh")
 	script := strings.Replace(generate, "npx --yes nswag@14", "nswag", 1)
-	s.run(t, clone, env, "sh", "-ec", script)
+	s.run(t, filepath.Join(clone, "examples/aspnet"), env, "sh", "-ec", script)
 
 	playOnTwoServers(t, releasedtest.BuildCurrent(t), language{}, func(w *fixture, serverURL string) instance {
 		billing := httptest.NewServer(billingAPI{w})
