@@ -40,7 +40,7 @@ func (p payments) Perform(context.Context, pawl.Call[Refund]) (pawl.Outcome, err
 	return pawl.Succeeded("re_1"), nil
 }
 
-// refundOrder is the tool in docs/reference/mcp-retries.md.
+// refundOrder is the tool that docs/reference/mcp-proxy.md links to.
 func refundOrder(ctx context.Context, gate *pawl.Gate, args RefundArguments) (string, error) {
 	op, err := gate.Execute(ctx, pawl.Request{
 		Under:  pawl.Key("refund-" + args.Order),

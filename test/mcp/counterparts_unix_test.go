@@ -181,7 +181,7 @@ func TestRealOAuthBridge(t *testing.T) {
 		w.target = []string{"--url", address}
 		w.wantText(w.proxy().initSession(), "HTTP status 401", "mcp-remote")
 
-		guide := string(must.Value(os.ReadFile("../../docs/reference/mcp-connections.md")))
+		guide := string(must.Value(os.ReadFile("../../docs/reference/mcp-proxy.md")))
 		command := regexp.MustCompile(`-- (npx -y mcp-remote\S*) https://`).FindStringSubmatch(guide)[1]
 		w.useNpx(packages, append(strings.Fields(command), address)...)
 		w.env = append(w.env, "MCP_REMOTE_CONFIG_DIR="+w.TempDir(), "BROWSER=true") // the test is the browser

@@ -10,6 +10,79 @@
 //
 // A stateless client uses MCP 2026-07-28 or later, which has neither initialize nor sessions. Roots are the directories
 // that a client exposes to the server. A host is the application that runs the agent.
+//
+// # URLs and redirects
+//
+// A URL with a user and password uses basic authentication, unless --header sets Authorization. Without --name, the
+// server's name is derived from --url exactly as it was typed.
+//
+// The proxy follows up to five redirects within the same origin, and one from http to https on the same host only
+// without --header or a password. It never switches from https to http, and sends nothing to any other origin. It never
+// follows the redirect of a tool call, because the server might have acted, and treats that response as lost. Instead,
+// it lists the server's tools before each approved call, and sends the call to the URL that responded.
+//
+// # HTTP errors from the MCP server
+//
+// The response to an approved call has these effects:
+//   - After a 404 for the session on the call's first POST, the proxy starts a new session, and resends the call once.
+//     The server loses the old session's state, such as subscriptions.
+//   - After 401, 403, or 429, the call ends like a tool error.
+//   - After a later 404, a 400 that mentions the session, a 5xx, or a broken connection, the outcome is unknown.
+//
+// After a 400 or a 401 that mentions the session, the next request starts a new session, but nothing is resent. If an
+// error occurs while the proxy lists the tools, the grant stays unused, and the proxy retries. A JSON-RPC error that
+// MCP defines, such as -32042 with a sign-in URL, reaches the client as that error, and not as a result.
+//
+// The proxy reconnects the notification stream after a broken connection, 408, 409, 429, or a 5xx other than 501, with
+// a backoff from about 1 to 30 seconds. It resumes an interrupted response in the same way, up to six times in a row.
+//
+// # HTTP errors from the proxy
+//
+// With --listen, the proxy responds with 403 to a foreign Origin and, without --token-file, to a non-local Host. With
+// MCP 2026-07-28, it responds with 400 if a standard or Mcp-Param header is missing or differs from the body, even in a
+// session. Earlier versions need none of these headers, so a gateway that makes decisions based on them must reject
+// earlier versions. An idle response gets a keep-alive comment every 15 seconds. Clients can't resume an interrupted
+// response, but can safely retry the call.
+//
+// # Sessions
+//
+// For an approved call without a client, including an adopted one, the proxy opens a session of its own. If the server
+// is a command, that starts another process, so the tool can fail if a client's session holds an exclusive resource,
+// such as a browser profile. After a restart, that session might have no roots. The filesystem server then allows only
+// the directories on its command line, so with --listen, list them there too.
+//
+// Before MCP 2026-07-28, a tool's question over stdio doesn't identify its call, so a question from an exempt tool also
+// affects an approved call that is running. A question that gets an error or no answer counts as declined. If a tool
+// asks again with the same message and schema, the last answer counts.
+//
+// # Cancellation
+//
+// With --forward-cancel, a host's own timeout cancels a running tool, and so does a disconnect over stateless HTTP.
+// Most servers send no response after a cancellation, and none can over stateless HTTP. The calls that are queued
+// behind a canceled tool are withdrawn, even if it reports success later. A call that has exceeded --timeout is never
+// retried, and resolving it or shutting down cancels its tool. If the proxy crashes before it has recorded a
+// cancellation, or is between two attempts, another process can still retry an --idempotent tool.
+//
+// Approvers see that an agent has exited if its host closed the proxy or ended its session. Nothing records an exit
+// after SIGKILL, over stateless HTTP, or if an HTTP client disconnects without ending its session.
+//
+// # Shutdown and signals
+//
+// The proxy shuts down when its input ends, when it can't write its output, or on SIGINT, SIGTERM, or SIGHUP. Over
+// stdio, it also exits when its server does, and with --listen, if its store needs a restart. Approval requests stay
+// open. A shutdown has three steps:
+//  1. The proxy stops starting calls, and ignores further signals. It waits up to --timeout for each running approved
+//     call, and one second for other requests.
+//  2. It closes the server's input, and waits up to 2 seconds.
+//  3. It sends SIGTERM to every process that the command started, and SIGKILL 2 seconds later. Windows terminates them
+//     immediately.
+//
+// Ctrl+C doesn't reach a running tool. If the proxy is killed, a running tool's outcome is unknown, and a /bin/sh
+// watchdog stops the server. On Windows, the system stops it. The proxy can't control these cases:
+//   - Some hosts send SIGKILL a few seconds after SIGTERM, or signal every descendant process directly.
+//   - Other users' processes, and those that leave the process group, such as daemons and docker run containers,
+//     outlive the proxy. Only their input is closed.
+//   - Windows terminates the proxy and the server a few seconds after their console window closes.
 package mcpproxy
 
 import (
