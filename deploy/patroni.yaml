@@ -1,5 +1,5 @@
 # Patroni for three hosts, so that a used grant stays used after a failover. All hosts get this file. Names, addresses,
-# and passwords come from the environment: see docs/operating/cluster.md. `make torture` runs this configuration.
+# and passwords come from the environment: see patroni.sh. `make torture` runs this configuration.
 # With Patroni 3.0.2, don't add an etcd3 section: a former primary could take over again with old data.
 scope: pawl
 

@@ -39,6 +39,20 @@ type (
 	denyCommand    struct{ decisionFlags }
 )
 
+// Help returns the long description that kong adds to --help.
+func (decisionFlags) Help() string {
+	return `The command shows the requests, oldest first, and prompts once. A decision applies only to the request as it was
+displayed.
+
+A script can pass --seen instead, with each seen value from pawl approvals ID --json. That value is valid only for the
+user who read it, so without a server, pass the same --by to both commands. If the rule requires a role that the
+configuration's people list doesn't give that user, also pass --role to both.
+
+If one of several decisions fails, the others still count, and each failure is printed to standard error. The exit code
+is that of the first failure, or 4 if any decision is unconfirmed. With --json, the field approvals lists the decided
+requests.`
+}
+
 // Run approves the requests.
 func (c *approveCommand) Run(ctx context.Context) error { return c.run(ctx, rules.EntryApproval) }
 

@@ -85,13 +85,12 @@ func newCluster(t *testing.T, dir string) (*run, string, faultPlan) {
 	return c.run, dsn(proxied...), s
 }
 
-// docSnippets returns three code blocks from the cluster's documentation: starting a zone, creating the store, and the
-// check's output.
-func (c *cluster) docSnippets() (start, create, shown string) {
+// docSnippets returns two code blocks from the cluster's documentation: creating the store, and the check's output.
+func (c *cluster) docSnippets() (create, shown string) {
 	page, err := os.ReadFile("../../docs/operating/cluster.md")
 	must.Succeed(c, err)
 	code := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	return code[0][1], code[1][1], strings.TrimSpace(code[2][1])
+	return code[0][1], strings.TrimSpace(code[1][1])
 }
 
 // configure changes only addresses, paths, the size of PostgreSQL's log, and if requested, the synchronous mode.
@@ -106,8 +105,9 @@ func (c *cluster) configure(z *machine) {
 	config, err := os.ReadFile("../../deploy/patroni.yaml")
 	must.Succeed(c, err)
 	must.Succeed(c, os.WriteFile(z.file("patroni.yaml"), []byte(localize.Replace(string(config))), 0o644))
-	start, _, _ := c.docSnippets()
-	z.script = localize.Replace(start)
+	start, err := os.ReadFile("../../deploy/patroni.sh")
+	must.Succeed(c, err)
+	z.script = localize.Replace(string(start))
 	z.env = []string{
 		"NAME=" + z.name, "ADDRESS=" + z.address,
 		"SUPERUSER_PASSWORD=" + password, "REPLICATION_PASSWORD=" + password, "API_PASSWORD=" + password,
@@ -117,7 +117,7 @@ func (c *cluster) configure(z *machine) {
 // createProbeGate creates a second store, as documented. The store stays open until the sandbox exits, because Close
 // can block on a dead zone.
 func (c *cluster) createProbeGate(storeURL string) {
-	_, create, shown := c.docSnippets()
+	create, shown := c.docSnippets()
 	await(c, "pawl check shows the guarantee", func() error {
 		cmd := exec.Command("sh", "-ec", create)
 		cmd.Env = []string{"PATH=" + needtest.Getenv(programsVariable), "PAWL_STORE=" + storeURL, "PAWL_SCHEMA=witness"}

@@ -13,7 +13,7 @@ import (
 func TestYAMLInDocsParses(t *testing.T) {
 	manual := os.DirFS("../../../../docs")
 	block := regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```")
-	ofOtherProgram := regexp.MustCompile(`scrape_configs:|injectRequestHeaders:`)
+	ofOtherProgram := regexp.MustCompile(`scrape_configs:`)
 	checked := 0
 	err := fs.WalkDir(manual, ".", func(page string, _ fs.DirEntry, err error) error {
 		if err != nil || path.Ext(page) != ".md" {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -164,6 +165,21 @@ func TestPageOfIdentityProviders(t *testing.T) {
 		c, err := Load(write(t, "store: sqlite:pawl.db\n"+block[1]), nil)
 		if err != nil || len(c.IdentityProviders) != 1 || len(c.Warnings()) > 0 {
 			t.Errorf("the example can't be used: %v %v\n%s", err, c.Warnings(), block[1])
+		}
+	}
+}
+
+// TestVendorSamplesLoad loads each sample for an identity provider or a managed database.
+func TestVendorSamplesLoad(t *testing.T) {
+	for dir, rest := range map[string]string{"identity-providers": "store: sqlite:pawl.db\n", "databases": ""} {
+		paths, err := filepath.Glob("../../../../deploy/" + dir + "/*.yaml")
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("%s has no sample: %v", dir, err)
+		}
+		for _, path := range paths {
+			if c, err := Load(write(t, rest+pagetest.Read(t, path)), nil); err != nil || len(c.Warnings()) > 0 {
+				t.Errorf("%s can't be used: %v %v", path, err, c.Warnings())
+			}
 		}
 	}
 }
