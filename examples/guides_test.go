@@ -42,6 +42,9 @@ func TestGoBlocksMatchSourceFiles(t *testing.T) {
 		t.Error("no guide has code from an example")
 	}
 	for _, s := range snippet.FindAllStringSubmatch(read(t, "../README.md"), -1) {
+		if strings.HasPrefix(s[1], "func main()") { // TestREADMEProgramRunsAsShown builds it
+			continue
+		}
 		if line := firstMissingLine(s[1], read(t, "readme_test.go")); line != "" {
 			t.Errorf("README.md: this line isn't in readme_test.go, or not in this order: %s", line)
 		}

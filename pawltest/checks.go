@@ -35,7 +35,8 @@ const (
 	adviceStatus  = "Common mistakes: Return `Failed` only for the statuses or codes " +
 		"that the provider documents as final."
 	adviceRetries = "Common mistakes: Turn off your client's retries, " +
-		"unless the provider deduplicates them by idempotency key. For `net/http`, use `idempotency.Transport(nil)`."
+		"even if the provider deduplicates, because `NotSent` must cover every request. " +
+		"For `net/http`, use `idempotency.Transport(nil)`."
 	adviceRedirects = "Common mistakes: Turn off redirects with `CheckRedirect`, because a 307 sends the request again."
 )
 

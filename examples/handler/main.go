@@ -54,7 +54,8 @@ func (p Payments) Perform(ctx context.Context, c pawl.Call[Refund]) (pawl.Outcom
 	if err != nil {
 		return pawl.NotSent("couldn't read the order"), nil
 	}
-	if !wanted { // return Failed instead, unless Timings declares that the provider deduplicates
+	if !wanted {
+		// Return Failed instead, unless Timings declares that the provider deduplicates.
 		return pawl.NotSent("the refund is no longer wanted"), nil
 	}
 	r, err := p.client.CreateRefund(ctx, c.OperationID, c.Intent.Order, c.Intent.Amount)

@@ -49,7 +49,7 @@ func newMachine(t *testing.T) machine {
 		}
 	}
 	// Go can be in /usr/bin, so the PATH has only links to the programs that the pages need.
-	for _, name := range []string{"bash", "sh", "cat", "curl", "git"} {
+	for _, name := range []string{"bash", "sh", "cat", "curl", "git", "grep"} {
 		needtest.Programs(t, name)
 		program, _ := exec.LookPath(name)
 		if err := os.Symlink(program, filepath.Join(m.path, name)); err != nil {
@@ -75,18 +75,22 @@ func newMachine(t *testing.T) machine {
 
 func (m machine) testPythonPage(t *testing.T) {
 	r := &docRunner{terminal: m.newTerminal(t, "*.whl"), click: postForm}
-	simulated, rest, _ := strings.Cut(readPage(r.terminal, "quickstarts/python.md"), "\n## Call a real provider")
-	r.follow(simulated + readPage(r.terminal, "guides/django.md") + rest)
+	r.follow(readPage(r.terminal, "quickstarts/python.md"))
+	r.followGuides(notPython, "correct-an-action", "request-approval", "django", "call-a-provider")
+	if records := r.run("cat refunds.txt"); strings.Count(records, "\n") != 6 {
+		t.Errorf("want one record for each of five orders, and one decline, got:\n%s", records)
+	}
 }
 
 func (m machine) testTypeScriptPage(t *testing.T) {
 	needtest.Programs(t, "chromium")
 	r := &docRunner{terminal: m.newTerminal(t, "*.tgz"), click: m.clickInChromium}
 	r.follow(readPage(r.terminal, "quickstarts/typescript.md"))
-	// tsx doesn't check types.
+	r.followGuides(notTypeScript, "correct-an-action", "request-approval", "call-a-provider")
+	// Node.js doesn't check types.
 	modules := filepath.Join(m.sdk, "npm/node_modules")
 	r.run(modules + "/.bin/tsc --typeRoots " + modules + "/@types" +
-		" --noEmit --strict --module nodenext --types node --skipLibCheck *.mts")
+		" --noEmit --allowImportingTsExtensions --strict --module nodenext --types node --skipLibCheck *.mts")
 }
 
 // clickInChromium clicks in a real browser, and leaves later clicks to postForm.

@@ -31,6 +31,10 @@ var (
 	// step finds a block of code, or an instruction in the text.
 	step = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```|Save [\\w ]+ as `(\\S+)`|click \\*([^*]+)\\*|Ctrl\\+C")
 
+	// These match the blocks that a reader skips in a guide for several languages.
+	notPython     = regexp.MustCompile("```(go|diff|console|ts)\n|\\$ .*node")
+	notTypeScript = regexp.MustCompile("```(go|diff|console|python)\n|\\.venv")
+
 	service     = regexp.MustCompile(`pawl serve|runserver|pawl\.work\(\)`)
 	servicePort = regexp.MustCompile(`\b8000\b`)
 	requestLink = regexp.MustCompile(`http://[\d.:]+/console/requests/[\w-]+`)
@@ -43,6 +47,19 @@ func readPage(u *terminal, name string) string {
 		u.Fatal(err)
 	}
 	return string(text)
+}
+
+// followGuides takes the steps of each guide, except for those that match skipped.
+func (r *docRunner) followGuides(skipped *regexp.Regexp, names ...string) {
+	r.Helper()
+	for _, name := range names {
+		r.follow(step.ReplaceAllStringFunc(readPage(r.terminal, "guides/"+name+".md"), func(s string) string {
+			if skipped.MatchString(s) {
+				return ""
+			}
+			return s
+		}))
+	}
 }
 
 // follow takes each step of a text.
