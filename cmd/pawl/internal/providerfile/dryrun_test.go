@@ -1,8 +1,11 @@
 package providerfile
 
 import (
+	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -129,5 +132,16 @@ func TestBundledFilesMatchProviderDocs(t *testing.T) {
 			!rules.IntentsMatch(c.Operation.Intent, theirs, out.Type) {
 			t.Errorf("%s: the lookup is %v, %+v, %v", name, theirs, out, err)
 		}
+	}
+}
+
+func TestDryRunBlamesAFinalDot(t *testing.T) {
+	original := string(must.Value(os.ReadFile(providersDir + "stripe-refund.yaml")))
+	path := filepath.Join(t.TempDir(), "provider.yaml")
+	edited := strings.Replace(original, "\n  status: status", "\n  status: status.", 1)
+	must.Succeed(t, os.WriteFile(path, []byte(edited), 0o600))
+	_, err := must.Value(Load(path, discardWarnings)).DryRun(t.Context(), discardWarnings)
+	if !strings.Contains(fmt.Sprint(err), "record.status ends with a dot") {
+		t.Errorf("the dry run returns %v", err)
 	}
 }
