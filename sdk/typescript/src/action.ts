@@ -60,8 +60,8 @@ export interface Action<D, V, Extra extends "maybe_done" = never> {
    * Without revision, it throws Reused if a later revision has taken effect, or still can, and doesn't stop it. So if a
    * retry can repeat the withdrawal after your own correction, pass revision: 1.
    *
-   * If the result has newIdSafe, nothing ran. Unless its status is "refused", nothing was withdrawn, and a "waiting"
-   * action can still run unless an operator stops it.
+   * If the result has newIdSafe, that request didn't run, but another revision can, so check otherRevision. Unless the
+   * status is "refused", nothing was withdrawn, and a "waiting" action can still run unless an operator stops it.
    */
   withdraw(id: string, options: WithdrawOptions): Promise<Result<V, Extra>>;
 }
