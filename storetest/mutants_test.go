@@ -62,7 +62,7 @@ var mutants = []mutant{
 	{"renews for another caller", "!old.For.SameIdentity(g.For) ||", "", "an equal approval"},
 	{"renews for another intent", "|| old.Intent != g.Intent", "", "an equal approval"},
 	{"a new epoch begins without the skew", "s.epoch.Since = now.Add(s.identity.Timings.IssueSkew)", "s.epoch.Since = now", "C-A23"},
-	{"a new epoch forgets operations that wait for a person", "!o.Status.Settled() {\n\t\t\to.Permits", "o.Status.Open() {\n\t\t\to.Permits", "C-F9"},
+	{"a new epoch forgets operations that wait for a person", "!o.Status.Settled() {\n\t\t\trules.AssumeLostCalls", "o.Status.Open() {\n\t\t\trules.AssumeLostCalls", "C-F9"},
 	{"a new epoch keeps the owners", "o.Fence++\n\t\t\tif", "if", "C-F9"},
 	{"a new epoch keeps the leases", "o.LeaseUntil = now\n\t\t\t}", "}", "C-F9"},
 
