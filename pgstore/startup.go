@@ -31,7 +31,7 @@ func initStore(
 	if o != nil {
 		s.options = *o
 	}
-	s.mode = storekit.ModeOf(&s.options, purpose)
+	s.mode = storekit.ModeOf(s.options.modeHook, purpose)
 	s.knownIndexes = allIndexes()
 	if s.options.Schema == "" {
 		s.options.Schema = "pawl"

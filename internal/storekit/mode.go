@@ -40,19 +40,16 @@ const (
 // set it.
 type ModeHook struct{ mode Mode }
 
-func (h *ModeHook) hookedMode() *Mode { return &h.mode }
-
-type optionsWithMode interface{ hookedMode() *Mode }
+func (h *ModeHook) setMode(mode Mode) { h.mode = mode }
 
 // WithMode sets the mode in a store's options, and returns them. The store replaces the mode's Purpose.
-func WithMode[Options optionsWithMode](options Options, mode Mode) Options {
-	*options.hookedMode() = mode
+func WithMode[Options interface{ setMode(Mode) }](options Options, mode Mode) Options {
+	options.setMode(mode)
 	return options
 }
 
-// ModeOf returns the mode in a store's options, with this purpose. The options must not be nil.
-func ModeOf(options optionsWithMode, purpose Purpose) Mode {
-	mode := *options.hookedMode()
-	mode.Purpose = purpose
-	return mode
+// ModeOf returns the mode in h, with this purpose.
+func ModeOf(h ModeHook, purpose Purpose) Mode {
+	h.mode.Purpose = purpose
+	return h.mode
 }
