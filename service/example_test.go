@@ -31,8 +31,9 @@ func (Billing) Perform(_ context.Context, c pawl.Call[Credit]) (pawl.Outcome, er
 // An application serves the whole API for its gate. The token has OnBehalf, so each request names its user.
 func ExampleNew() {
 	var gate *pawl.Gate // from pawl.New
+	hash := service.HashToken(os.Getenv("SUPPORT_TOKEN"))
 	tokens := service.Tokens{
-		service.HashToken(os.Getenv("SUPPORT_TOKEN")): {
+		hash: {
 			Rights: []service.Right{service.Issue, service.Execute, service.OnBehalf},
 		},
 	}
