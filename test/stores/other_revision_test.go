@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -310,11 +311,18 @@ func TestColleagueCorrectsOnlyARequestThatHasEnded(t *testing.T) { // [A21, S1]
 			t.Errorf("the correction of %s gets %v", id, err)
 		}
 		if !ending.canCorrect {
-			texts[strings.Replace(err.Error(), id, "ID", 1)] = true
+			texts[strings.Replace(err.Error(), strconv.Quote(id), "ID", 1)] = true
 		}
 	}
 	if len(texts) != 1 {
 		t.Errorf("a stranger can tell the causes apart: %v", texts)
+	}
+	for text := range texts {
+		for _, cause := range []string{"taken effect", "still run", "denied", "stopped"} {
+			if !strings.Contains(text, cause) {
+				t.Errorf("the one message for every cause lacks %q: %s", cause, text)
+			}
+		}
 	}
 	if own := c.review("bob", "declined/2"); own.Seen != "" {
 		t.Errorf("a requester can approve their own correction: %+v", own)
