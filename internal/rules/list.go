@@ -25,6 +25,14 @@ func NewestFirst(a, b driver.Position) int {
 	return cmp.Or(b.At.Compare(a.At), bytes.Compare(b.ID[:], a.ID[:]))
 }
 
+// PositionOf returns the position of known's request, or of its operation if it has no request.
+func PositionOf(known driver.Known) driver.Position {
+	if known.Request == nil {
+		return driver.Position{At: known.Operation.CreatedAt, ID: known.Operation.ID}
+	}
+	return driver.Position{At: known.Request.AskedAt, ID: known.Request.ID}
+}
+
 // IDsOf returns the ID of each position.
 func IDsOf(positions []driver.Position) []driver.OperationID {
 	ids := make([]driver.OperationID, len(positions))

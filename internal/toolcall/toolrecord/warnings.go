@@ -186,8 +186,7 @@ func (calls otherCalls) overtakenBy(call *driver.Request) (overtaken []driver.Kn
 }
 
 func compareRequestTimes(a, b driver.Known) int {
-	position := func(req *driver.Request) driver.Position { return driver.Position{At: req.AskedAt, ID: req.ID} }
-	return rules.NewestFirst(position(b.Request), position(a.Request))
+	return rules.NewestFirst(rules.PositionOf(b), rules.PositionOf(a))
 }
 
 func (r Reviewer) isOpenCall(known driver.Known) bool {
