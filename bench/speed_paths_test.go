@@ -5,7 +5,6 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -82,13 +81,17 @@ func BenchmarkSpeedPaths(b *testing.B) {
 		},
 	}
 	lines := []string{"| with the path, against without it | 1 caller | 64 callers |", "|---|---|---|"}
+	build := func(program string, flags ...string) string {
+		return releasedtest.BuildWith(b, "local", releasedtest.Root(b), program, "program", flags...)
+	}
+	const rates, command = "./bench/testdata/rates/main.go", "./cmd/pawl"
+	unchanged := map[string]string{rates: build(rates), command: build(command)}
 	for _, path := range speedPaths() {
-		program, start := "./bench/testdata/rates/main.go", timedRate
+		program, start := rates, timedRate
 		if path.cases[0].workload == taskWorkload {
-			program, start = "./cmd/pawl", taskRate
+			program, start = command, taskRate
 		}
-		without := buildWithOverlay(b, program, path.overlay(b))
-		with := releasedtest.BuildProgram(b, releasedtest.Root(b), program, "with")
+		with, without := unchanged[program], build(program, "-overlay", path.overlay(b))
 		for _, c := range path.cases {
 			b.Run(path.name, func(b *testing.B) { // ends both processes
 				lines = append(lines, compareRow(fmt.Sprintf("%s: %s, %s", path.name, c.workload, c.link),
@@ -118,16 +121,6 @@ func (p speedPath) overlay(tb testing.TB) string {
 	replacements := map[string]map[string]string{"Replace": {original: edited}}
 	must.Succeed(tb, os.WriteFile(overlay, must.Value(json.Marshal(replacements)), 0o600))
 	return overlay
-}
-
-func buildWithOverlay(b *testing.B, program, overlay string) string {
-	binary := filepath.Join(b.TempDir(), "without")
-	build := exec.CommandContext(b.Context(), "go", "build", "-C", releasedtest.Root(b),
-		"-buildvcs=false", "-ldflags=-s", "-overlay", overlay, "-o", binary, program)
-	if out, err := build.CombinedOutput(); err != nil {
-		b.Fatalf("cannot build %s: %v\n%s", program, err, out)
-	}
-	return binary
 }
 
 const speedPathSlice = 200 * time.Millisecond

@@ -54,16 +54,16 @@ func BuildProgram(tb testing.TB, source, program, name string) string {
 	return BuildWith(tb, ToolchainOf(tb, source), source, program, name)
 }
 
-// BuildWith is like [BuildProgram] with the given value of GOTOOLCHAIN.
-func BuildWith(tb testing.TB, toolchain, source, program, name string) string {
+// BuildWith is like [BuildProgram] with the given value of GOTOOLCHAIN, and more flags for go build.
+func BuildWith(tb testing.TB, toolchain, source, program, name string, flags ...string) string {
 	tb.Helper()
 	if runtime.GOOS == "windows" {
 		name += ".exe"
 	}
 	binary := filepath.Join(tb.TempDir(), name)
 	// A compiler flag that go test doesn't use, such as -trimpath, would compile every dependency again.
-	build := exec.CommandContext(tb.Context(), "go", "build", "-C", source,
-		"-buildvcs=false", "-ldflags=-s", "-o", binary, program)
+	args := append([]string{"build", "-C", source, "-buildvcs=false", "-ldflags=-s", "-o", binary}, flags...)
+	build := exec.CommandContext(tb.Context(), "go", append(args, program)...)
 	build.Env = append(os.Environ(), ToolchainVariables(toolchain)...)
 	if out, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("cannot build %s in %s: %v\n%s", name, source, err, out)
