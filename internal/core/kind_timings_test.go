@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -57,5 +58,16 @@ func TestKindTimingsErrorRunsNoNestedSearch(t *testing.T) {
 	total := testing.AllocsPerRun(1, func() { _ = CheckKindTimings(store, kind, SettingNamesFor(audience.Go)) })
 	if total > 3*oneSearch {
 		t.Errorf("the error takes %v allocations, and one search takes %v", total, oneSearch)
+	}
+}
+
+// A configuration file's kinds have no handler, so only this check sees them before a server starts.
+func TestKindTimingsRejectBestEffortWithKeys(t *testing.T) { // [G11]
+	kind := timings.Kind{BestEffort: true, PauseAfter: 5, Provider: timings.Provider{
+		AtomicKeys: true, SameParameters: true, KeepsKeysFor: 24 * time.Hour, ClockDifference: time.Minute,
+	}}
+	err := CheckKindTimings(timings.Timings{}.Filled(), kind, SettingNamesFor(audience.Command))
+	if !errors.Is(err, errBestEffortWithKeys) {
+		t.Errorf("got %v", err)
 	}
 }
