@@ -227,6 +227,9 @@ func postgresDiskFaults(t *testing.T) (*monitoredStore, []fault) {
 	for range 500 { // each page keeps a gap that is too small for these rows
 		must.Succeed(m, m.admit(t.Context()))
 	}
+	// Until a vacuum, only one connection may know of a partly filled page. It would still admit operations after the
+	// disk is full for the others.
+	server.Exec(t, "VACUUM pawl.operations")
 	return m, []fault{m.fillDisk(disk)}
 }
 
